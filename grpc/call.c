@@ -14,7 +14,7 @@ struct bytes call_agent(const struct call *call)
     return agent;
 }
 
-/* With a zero behind it. */
+/* Copies the text and a terminating NUL. Returns the position after the NUL. */
 static uint8_t *put(uint8_t *at, struct bytes text)
 {
     if (text.len > 0) {
@@ -24,7 +24,7 @@ static uint8_t *put(uint8_t *at, struct bytes text)
     return at + text.len + 1;
 }
 
-/* Only the certificate's name may have zeros in it, and it stands last. */
+/* NULs separate the fields. Only the common name may contain NULs, so it comes last and the key is unambiguous. */
 void call_client_key(const struct call *call, struct buffer *out)
 {
     struct bytes agent = call_agent(call), peer = bytes_str(call->peer), name = call->common_name;

@@ -1,16 +1,16 @@
-/* A call is a request as a service sees it, independent of the transport. gRPC streams, the JSON gateway and
- * in-process callers all create calls; a service never sees an HTTP/2 stream.
+/* A call is a request as a service sees it, independent of the transport. gRPC streams, the JSON gateway and in-process
+ * callers all create calls; a service never sees an HTTP/2 stream.
  *
- * Thread: everything here belongs to the loop's thread (with --io-threads=0 that is the core).
+ * Thread: event loop only.
  *
- * Lifecycle: the transport creates it, finds the route, decodes the request and hands it over. From then on exactly
- * one of these ends it for the service, and the service must not touch the call afterwards:
+ * Lifecycle: the transport creates the call, finds the route, decodes the request and passes it to the service. The
+ * call then ends in exactly one of two ways, and the service must not touch the call afterwards:
  *
  *   - the service ends it: call_reply, call_reply_encoded, call_reply_stream, call_finish, call_fail, call_fail_text;
  *   - the transport ends it: the handler's on_cancel runs once (deadline, RST_STREAM, lost connection, server stop).
  *
- * on_cancel is never called from inside a function that the service calls on the same call, and never after the
- * service has ended the call. The service may end a call from inside its own callbacks. It must free its own state
+ * on_cancel is never called from inside a function that the service calls on the same call, and never after the service
+ * has ended the call. The service may end a call from inside its own callbacks. It must free its own state
  * (call->state) on both paths.
  *
  * A complete unary method:
@@ -37,18 +37,18 @@ struct call;
 
 #define CALL_NO_DEADLINE UINT64_MAX
 
-/* Admission lanes (architecture.md "credit"): control is health, lease, compaction, members; normal is all the rest. A
- * call that finds its lane full waits before it reaches its service, and its stream is not read meanwhile. */
+/* Priority classes for admission (architecture.md, "priority class"). Control covers health, leases, compaction and
+ * membership. A call whose class is full waits before it reaches its service, and its stream is not read meanwhile. */
 enum call_lane { CALL_CONTROL, CALL_NORMAL, CALL_LANES };
 
-/* When a call reached each stage, in nanoseconds of the monotonic clock; 0 = not reached. The service sets
- * CALL_LOGGED and CALL_AGREED, the transport all others. Except for the response's, the times are those of the loop
- * iteration. */
+/* When a call reached each stage, in nanoseconds of the monotonic clock; 0 = not reached. The service sets CALL_LOGGED
+ * and CALL_AGREED, the transport all others. CALL_ANSWERED reads the clock; the other stages use the event loop's
+ * cached time. */
 enum call_stage {
     CALL_RECEIVED, /* headers complete */
     CALL_READ,     /* the unary request is complete and waits for admission */
     CALL_STARTED,  /* request decoded and handed to the service */
-    CALL_LOGGED,   /* its entry is durable in the local WAL; 0 if the others formed a quorum first */
+    CALL_LOGGED,   /* its entry is durable in the local WAL; 0 if the other members formed a quorum first */
     CALL_AGREED,   /* its entry is committed and about to be applied, or its read is linearizable */
     CALL_ANSWERED, /* the service ended it */
     CALL_FLUSHED,  /* the last byte was given to the socket */
@@ -59,7 +59,7 @@ enum call_stage {
 
 enum call_kind {
     CALL_UNARY,         /* one message in, one out: `unary` is called */
-    CALL_SERVER_STREAM, /* one in, many out: `unary` is called too; answers go by call_send, the end by call_finish */
+    CALL_SERVER_STREAM, /* one in, many out: `unary` is called; respond with call_send, then call_finish */
     CALL_STREAM,        /* many in, many out: `open` is called, then the handler's on_message */
 };
 
@@ -79,12 +79,12 @@ struct call_route {
 struct call_handler {
     /* Delivers a stream message. It is allocated in call->message_arena and valid until the function returns. */
     void (*on_message)(struct call *call, const ProtobufCMessage *message);
-    /* The client sends nothing more (END_STREAM). The service still may, and still has to end the call. */
+    /* The client has finished sending (END_STREAM). The service may still send, and must still end the call. */
     void (*on_half_close)(struct call *call);
     /* The call is writable again after call_writable returned false. */
     void (*on_writable)(struct call *call);
-    /* The call is over and was not ended by the service. reason: ERR_CONTEXT_CANCELED, ERR_CONTEXT_DEADLINE_EXCEEDED
-     * or ERR_STOPPED. The call is gone when this returns. */
+    /* The transport ended the call. reason: ERR_CONTEXT_CANCELED, ERR_CONTEXT_DEADLINE_EXCEEDED or ERR_STOPPED. The
+     * call is invalid after this returns. */
     void (*on_cancel)(struct call *call, int reason);
 };
 
@@ -97,7 +97,7 @@ struct redirects;
 struct call {
     const struct call_ops *ops;
     const struct call_route *route;
-    struct call_counts *counts; /* grpc/call_counts.h; the transport's */
+    struct call_counts *counts; /* set by the transport (grpc/call_counts.h) */
     void *service;              /* as registered with the route */
     const char *peer; /* "127.0.0.1:53412", "@" for a Unix socket, "" inside the process; lives as long as the call */
     /* The Common Name of the verified client certificate; data is NULL if there is none. It may be empty or contain
@@ -106,11 +106,11 @@ struct call {
     struct bytes common_name;
     uint64_t deadline_ms; /* monotonic, CALL_NO_DEADLINE if the client gave none (grpc-timeout) */
     enum call_lane lane;
-    struct arena arena;         /* lives as long as the call: the request, the answer, whatever the service likes */
-    struct arena message_arena; /* the message that on_message is given; reset before the next */
+    struct arena arena;         /* lives as long as the call; holds the request, the response and service data */
+    struct arena message_arena; /* holds the message passed to on_message; reset before the next message */
     uint64_t stage_ns[CALL_STAGES];
     size_t request_bytes;            /* encoded size of the (first) request message */
-    const ProtobufCMessage *request; /* a unary call's, once it was handed over; NULL before */
+    const ProtobufCMessage *request; /* a unary call's request; NULL until it is passed to the service */
     uint64_t answer_count;           /* set by the service: number of keys in a range response */
     bool audited;                    /* set by the service: the audit record was written before the call ended */
     /* The raw bytes of a unary request. Valid until `unary` returns or, for a long request, as long as the call.
@@ -125,8 +125,8 @@ struct call {
     /* Owned by the service: */
     const struct call_handler *handler;
     void *state;
-    struct redirects *redirects; /* for call_fail (grpc/redirect.h); NULL = a refusal always has its own text */
-    struct list node;            /* for a queue of the service's; initialised, the transport never touches it */
+    struct redirects *redirects; /* for call_fail (grpc/redirect.h); NULL = never redirect the client */
+    struct list node;            /* for the service's own queues; the transport only initializes it */
 };
 
 /* An index below `slots` for caching data about the call's client. It is derived from the memory address of the peer
@@ -151,68 +151,69 @@ static inline bool call_same_client(const struct call *call, uint64_t *mark)
     return call->alike != 0 && *mark == before;
 }
 
-/* Metadata of the request by lower-case name; the first of several. data is NULL when it is not there (an empty value
- * has data != NULL). Binary values ("-bin") are given undecoded. Lives as long as the call. */
+/* Returns the first metadata value with this lower-case name. data is NULL if there is none (an empty value has data !=
+ * NULL). Binary values ("-bin") are not decoded. The result lives as long as the call. */
 static inline struct bytes call_metadata(const struct call *call, const char *name);
 
-/* Ends a unary call with this message. Packed before the function returns, so the message may lie on the stack. */
+/* Ends a unary call with this message. The message is encoded before the function returns, so it may be on the
+ * stack. */
 void call_reply(struct call *call, const ProtobufCMessage *message);
 
-/* The same for an answer that is already encoded: bytes must live as long as the call (call->arena), or until the
- * function returns when copied is true. */
+/* Like call_reply, for a response that is already encoded. Unless `copied` is true, the bytes must live as long as the
+ * call (for example in call->arena). */
 void call_reply_encoded(struct call *call, struct bytes encoded, bool copied);
 
 /* A response that is generated while it is sent. Embed it in your own struct. */
 struct call_source {
-    /* Fills at most cap bytes and returns how many; cap is 16 KiB or less. 0 = nothing yet, call_source_ready comes
-     * later. A negative error breaks the call off: nothing that was sent can be taken back, the client sees the status.
-     * Called from the loop when flow control has room, never from inside call_reply_stream. */
+    /* Writes at most cap bytes (cap <= 16 KiB) and returns the count. After returning 0 (no data yet), the source must
+     * call call_source_ready. A negative error aborts the call: the client gets that status after the bytes already
+     * sent. Called by the loop when flow control allows, never from inside call_reply_stream. */
     ssize_t (*read)(struct call_source *source, uint8_t *out, size_t cap);
-    /* Exactly once, whatever happens: all bytes read, or the call was cancelled, or read failed. */
+    /* Called exactly once: after all bytes were read, the call was canceled, or read failed. */
     void (*end)(struct call_source *source);
 };
 
-/* Ends a unary call, for the service, with a message of exactly `length` encoded bytes that come from `source`. From
- * here on only the source is used; on_cancel is not called, source->end is. read must give exactly `length` bytes. */
+/* Ends a unary call with a message that is read from `source`, which must supply exactly `length` encoded bytes. From
+ * here on the transport uses only the source: it calls source->end instead of on_cancel. */
 void call_reply_stream(struct call *call, uint64_t length, struct call_source *source);
-/* Signals that data is available after read returned 0. May be called from read's own completion, in any iteration. */
+/* Signals that data is available after read returned 0. May be called in any event loop iteration. */
 void call_source_ready(struct call *call);
 
-/* Ends a call: a stream after its last message (GRPC_OK, ""), or any call with an error. Text is copied. Messages that
- * call_send queued before go out first. */
+/* Ends a stream after its last message (GRPC_OK, ""), or any call with an error. The text is copied. Messages already
+ * queued by call_send are sent first. */
 void call_finish(struct call *call, enum grpc_code code, const char *text);
-void call_fail(struct call *call, int error); /* code and text of base/error.h */
+void call_fail(struct call *call, int error); /* with the error's gRPC code and text (base/error.h) */
 void call_fail_text(struct call *call, enum grpc_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* --- streams ------------------------------------------------------------------------------------------------------ */
 
-/* A piece of an outgoing message. With an owner the transport takes its own reference and may send the bytes without
- * copying; without one it copies them at once. */
+/* A part of an outgoing message. If it has an owner, the transport may take a reference instead of copying the bytes.
+ * Otherwise the transport copies them immediately. */
 struct call_part {
     struct bytes bytes;
     struct shared *owner;
 };
 
-/* Queues one encoded message, the parts one after another. Never fails and never blocks: look at call_writable first,
- * and send at most a message or two beyond it. Response headers go out with the first message, or with call_headers. */
+/* Queues one encoded message, the concatenation of the parts. Never fails or blocks, so check call_writable first, and
+ * send at most two messages after it returns false. The first message also sends the response headers. */
 void call_send(struct call *call, const struct call_part *parts, size_t count);
 void call_send_message(struct call *call, const ProtobufCMessage *message);
-/* Bytes in which each message already has its prefix (u8 0, u32 BE length); a message may be cut between two calls. For
- * producers that encode many messages at once, and count them (call_count_sent). Never compressed. */
+/* Queues messages that already have their gRPC prefix (u8 0, u32 BE length). A message may be split across two calls.
+ * For producers that encode in bulk; they must call call_count_sent themselves. The messages are never compressed. */
 void call_send_framed(struct call *call, const struct call_part *parts, size_t count);
 /* Sends the response headers now (Watch: clients wait for them). No effect the second time. */
 void call_headers(struct call *call);
 
-/* Releases the call's admission credit while it waits for other calls, which might otherwise never be admitted. */
+/* Stops counting the call against the admission limit, because it waits for other calls that must still be admitted. */
 void call_wait(struct call *call);
 
-/* False when as much is queued as the stream may hold (64 KiB): wait for on_writable. */
+/* Returns false if the stream's send queue is full (64 KiB). The service should then wait for on_writable. */
 bool call_writable(struct call *call);
 size_t call_queued(const struct call *call); /* bytes that call_send queued and the socket has not taken yet */
 
-/* Between the two no on_message comes, and the client's sending window is not renewed. on_half_close waits too. May be
- * nested in on_message; call_resume gives out what waits in a later turn, never inside the function. */
+/* call_hold suspends on_message, on_half_close and the client's window updates until call_resume. Both may be called
+ * from on_message. Held messages are delivered in a later event loop iteration, never from inside call_resume. */
 void call_hold(struct call *call);
 void call_resume(struct call *call);
 
@@ -232,7 +233,7 @@ struct call_ops {
     size_t (*queued)(const struct call *call);
     void (*hold)(struct call *call);
     void (*resume)(struct call *call);
-    void (*wait)(struct call *call); /* NULL: its calls take no credit */
+    void (*wait)(struct call *call); /* NULL if the transport has no admission limit */
 };
 
 /* Inline, so that the length of a constant name is computed at compile time. Every call does several lookups. */

@@ -11,13 +11,13 @@
 #define CALL_CODES 17
 
 struct call_counts {
-    uint64_t started, received, sent;    /* calls; messages */
-    uint64_t received_bytes, sent_bytes; /* of these messages */
-    uint64_t handled[CALL_CODES];        /* calls that are over, by their gRPC code */
-    struct histogram took;               /* from a call's headers to its end */
+    uint64_t started, received, sent;    /* calls started; messages received and sent */
+    uint64_t received_bytes, sent_bytes; /* total size of those messages */
+    uint64_t handled[CALL_CODES];        /* finished calls, by gRPC status code */
+    struct histogram took;               /* time from a call's headers to its end */
 };
 
-/* Each does nothing for a call without counts: one inside the process. */
+/* These functions do nothing for a call without counters, such as an in-process call. */
 void call_count_started(struct call *call, struct call_counts *counts);
 void call_count_received(const struct call *call, size_t bytes);
 void call_count_sent(const struct call *call, size_t messages, size_t bytes);

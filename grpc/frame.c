@@ -1,7 +1,7 @@
 /* Splits a byte stream into gRPC messages. */
 #include "grpc/frame.h"
 
-/* A body buffer larger than this is given back after its message. */
+/* A body buffer larger than this is freed instead of being reused for the next message. */
 #define KEPT_BYTES ((size_t)16 * 1024)
 
 static void take(struct bytes *in, size_t n)
@@ -10,7 +10,7 @@ static void take(struct bytes *in, size_t n)
     in->len -= n;
 }
 
-/* Completes the head; false when the input ended first. */
+/* Reads the rest of the 5-byte prefix. Returns false if the input runs out first. */
 static bool read_head(struct frame_reader *r, struct bytes *in)
 {
     while (r->head_len < FRAME_HEAD && in->len > 0) {
@@ -30,7 +30,7 @@ static bool read_head(struct frame_reader *r, struct bytes *in)
     return true;
 }
 
-/* The body is there too. */
+/* Finishes a message whose payload is complete, and validates its compressed flag. */
 static enum frame_result whole(struct frame_reader *r)
 {
     r->in_message = false;

@@ -9,30 +9,30 @@
 #define FRAME_HEAD 5
 
 struct frame_reader {
-    size_t limit; /* longest message; set by the owner */
+    size_t limit; /* maximum message size; set by the owner */
     uint8_t head[FRAME_HEAD];
     uint8_t head_len;
-    bool in_message; /* head complete, body not yet */
-    uint32_t length; /* of the message whose head is complete */
+    bool in_message; /* the prefix is complete, but the payload is not */
+    uint32_t length; /* payload length from the last complete prefix */
     struct buffer body;
 };
 
 enum frame_result {
-    FRAME_MORE,     /* all input taken, no whole message yet */
-    FRAME_MESSAGE,  /* *message is valid until the next call, or as long as the input */
+    FRAME_MORE,     /* all input was consumed, and the message is still incomplete */
+    FRAME_MESSAGE,  /* *message is valid until the next frame_read, and no longer than the input */
     FRAME_TOO_LONG, /* reader->length > limit */
     FRAME_BAD_FLAG, /* a whole message, but reader->head[0] is neither 0 nor 1 */
 };
 
-/* Takes from *in what belongs to the next message. After an error result the reader is of no more use. */
+/* Consumes the next message, or as much of it as *in holds. After an error result, the reader must not be used. */
 enum frame_result frame_read(struct frame_reader *reader, struct bytes *in, struct bytes *message, bool *compressed);
 
-/* Has a message begun that is not complete? */
+/* Returns true if the reader is in the middle of a message. */
 static inline bool frame_partial(const struct frame_reader *reader)
 {
     return reader->head_len > 0 || reader->in_message;
 }
-/* Bytes that the reader keeps. */
+/* The number of payload bytes that the reader has buffered. */
 static inline size_t frame_buffered(const struct frame_reader *reader)
 {
     return reader->body.len;

@@ -22,7 +22,7 @@ struct gateway_client {
     } total, current, previous; /* `current` is for the window that contains used_ms */
 };
 
-/* Zero-initialized, it is empty. */
+/* A zero-initialized table is empty. */
 struct gateway_clients {
     struct gateway_client known[GATEWAY_CLIENTS];
     size_t count;

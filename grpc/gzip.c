@@ -3,17 +3,17 @@
 #include "base/check.h"
 #include <zlib.h>
 
-#define GZIP_WINDOW (15 + 16) /* zlib: largest window, gzip head and tail */
+#define GZIP_WINDOW (15 + 16) /* for zlib: the largest window, with a gzip header and trailer */
 #define STEP_BYTES ((size_t)16 * 1024)
 
 #define READ "grpc: failed to read decompressed data: "
-#define HEAD_BYTES 10 /* of a member, at least */
+#define HEAD_BYTES 10 /* minimum header size of a gzip member (RFC 1952) */
 
-/* What Go's reader says of input that inflate does not take: grpc-go tells faults of the first head from later ones. */
+/* Returns Go's error text for input that inflate rejected. grpc-go words an error in the first header differently. */
 static const char *fault(const z_stream *z, struct bytes in, struct arena *arena)
 {
     static const uint8_t magic[] = {0x1f, 0x8b, 8};
-    size_t member = (size_t)(z->next_in - in.data) - z->total_in; /* where the member begins */
+    size_t member = (size_t)(z->next_in - in.data) - z->total_in; /* offset of the current gzip member */
     struct bytes rest = bytes_skip(in, member);
     const char *text = member == 0 ? "grpc: failed to decompress the message: " : READ;
     if (rest.len < HEAD_BYTES) {
@@ -36,7 +36,7 @@ static int unpack_all(z_stream *z, size_t limit, struct buffer *out)
 {
     size_t begin = out->len;
     for (;;) {
-        size_t room = limit - (out->len - begin) + 1; /* one more than allowed shows that it is too much */
+        size_t room = limit - (out->len - begin) + 1; /* one extra byte detects output above the limit */
         size_t step = room < STEP_BYTES ? room : STEP_BYTES;
         z->next_out = buffer_reserve(out, step);
         z->avail_out = (uInt)step;
@@ -48,7 +48,7 @@ static int unpack_all(z_stream *z, size_t limit, struct buffer *out)
         if (result == Z_STREAM_END && z->avail_in == 0) {
             return 0;
         }
-        if (result == Z_STREAM_END) { /* several members one after another are one content (RFC 1952, 2.2) */
+        if (result == Z_STREAM_END) { /* another gzip member follows and continues the data (RFC 1952, 2.2) */
             result = inflateReset(z);
         }
         if (result != Z_OK) {

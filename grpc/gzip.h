@@ -6,10 +6,10 @@
 #include "base/bytes.h"
 #include "base/error.h"
 
-/* Appends the content to out. ERR_MALFORMED: damaged; *reason is grpc-go's text for it, a constant or in the arena
- * (both may be NULL). ERR_REQUEST_TOO_LARGE: more than limit; nothing beyond it was unpacked. */
+/* Appends the decompressed data to out. Returns ERR_REQUEST_TOO_LARGE as soon as the data exceeds limit. Returns
+ * ERR_MALFORMED for corrupt input, with grpc-go's text in *reason (static or in the arena; both may be NULL). */
 int gzip_unpack(struct bytes in, size_t limit, struct buffer *out, struct arena *arena, const char **reason);
-/* Appends in, packed, to out. */
+/* Compresses `in` and appends the result to out. */
 void gzip_pack(struct bytes in, struct buffer *out);
 
 #endif

@@ -7,18 +7,18 @@
 #include "grpc/session_limits.h"
 #include <stdlib.h>
 
-/* Frames that wait behind a socket that takes nothing; above it the connection is not read. */
+/* Reading from a connection pauses when its socket is blocked and more than this many frames are queued. */
 #define OUTBOUND_FRAMES 1000
-/* Resets of streams that a client may do: cancelling is ordinary work, a flood of it isn't (CVE-2023-44487). */
+/* Rate limit for a client's RST_STREAM frames. Cancellation is normal, but a flood is an attack (CVE-2023-44487). */
 #define RESET_BURST 20000
 #define RESETS_A_SECOND 10000
 #define CONTINUATIONS 16
-#define MAX_PING_STRIKES 2                          /* grpc-go */
-#define IDLE_PING_MS ((uint64_t)2 * 60 * 60 * 1000) /* pings without a stream: not closer than this */
-#define DRAIN_MS 1000                               /* for the answer to the ping behind the first GOAWAY */
+#define MAX_PING_STRIKES 2                          /* as in grpc-go */
+#define IDLE_PING_MS ((uint64_t)2 * 60 * 60 * 1000) /* minimum ping interval while no stream is open */
+#define DRAIN_MS 1000                               /* wait for the ack of the ping after the first GOAWAY */
 
 static const uint8_t keepalive_ping[8] = "kdgalive";
-static const uint8_t drain_ping[8] = {1, 6, 1, 8, 0, 3, 3, 9}; /* grpc-go's */
+static const uint8_t drain_ping[8] = {1, 6, 1, 8, 0, 3, 3, 9}; /* the payload that grpc-go uses */
 
 void http2_flush(struct http2 *h)
 {
@@ -30,9 +30,9 @@ static uint64_t now_ms(const struct http2 *h)
     return loop_now_ms(h->server->loop);
 }
 
-/* --- time: keepalive, stalled answers, draining ------------------------------------------------------------------- */
+/* --- timers: keepalive, stalled responses, draining --------------------------------------------------------------- */
 
-/* How often stalled answers are looked for. */
+/* The interval between checks for stalled responses. */
 static uint64_t check_ms(const struct http2 *h)
 {
     return h->server->options.answer_timeout_ms / 3 + 1;
@@ -49,7 +49,7 @@ static void set_timer(struct http2 *h)
     loop_timer_set(h->server->loop, &h->timer, at);
 }
 
-/* Answers that the client takes nothing of hold memory, lane credit and pinned revisions. */
+/* Resets streams whose client has stopped reading the response. They hold memory, admission slots and revision pins. */
 static void cut_stalled(struct http2 *h)
 {
     uint64_t now = now_ms(h);
@@ -95,7 +95,7 @@ static void on_timer(struct loop_timer *timer)
     set_timer(h);
 }
 
-/* A client's ping: too close ones are strikes (grpc.md, "Keepalive"). nghttp2 answers it. */
+/* Counts a strike if the client pings too soon after its last ping (grpc.md, "Keepalive"). nghttp2 sends the ack. */
 static void client_ping(struct http2 *h)
 {
     uint64_t now = now_ms(h);
@@ -136,7 +136,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
 {
     struct http2 *h = user;
     h->block_bytes = 0;
-    h->heading = NULL; /* trailers of a request mean nothing to gRPC */
+    h->heading = NULL; /* stays NULL for request trailers, which gRPC ignores */
     if (frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
         return 0;
     }
@@ -177,7 +177,7 @@ static void frame_of_stream(struct stream *s, const nghttp2_frame *frame)
 {
     bool end = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
     if (frame->hd.type == NGHTTP2_HEADERS && s->phase == STREAM_HEAD) {
-        s->half_closed = end; /* so that a refusal needs no reset */
+        s->half_closed = end; /* set early, so that rejecting the request needs no RST_STREAM */
         stream_headers_done(s);
     }
     if (end) {
@@ -281,20 +281,20 @@ void http2_globals(struct server *server)
     nghttp2_option_set_no_closed_streams(o, 1);
     nghttp2_option_set_stream_reset_rate_limit(o, RESET_BURST, RESETS_A_SECOND);
     nghttp2_option_set_max_continuations(o, CONTINUATIONS);
-    /* Answers without HPACK's dynamic table: some 50 bytes more on the wire, but a quarter less memory is touched for a
-     * call, and with a thousand connections it is cold memory that costs (docs/reference/performance.md). */
+    /* Responses do not use HPACK's dynamic table. That adds about 50 bytes on the wire, but a call touches a quarter
+     * less memory, and with a thousand connections cache misses are the main cost (docs/reference/performance.md). */
     nghttp2_option_set_max_deflate_dynamic_table_size(o, 0);
     nghttp2_option_set_max_outbound_ack(o, OUTBOUND_FRAMES);
     session_limits_lift(o);
 }
 
-/* --- the connection's side ---------------------------------------------------------------------------------------- */
+/* --- connection callbacks ----------------------------------------------------------------------------------------- */
 
 void http2_renew(struct http2 *h)
 {
     if (h->unconsumed > 0 && h->waiting <= HTTP2_WAITING_BYTES) {
         nghttp2_session_consume_connection(h->session, h->unconsumed);
-        h->sender_due_ms = sender_due_ms(h->sender_due_ms, now_ms(h), HTTP2_CONNECTION_WINDOW); /* time to resume */
+        h->sender_due_ms = sender_due_ms(h->sender_due_ms, now_ms(h), HTTP2_CONNECTION_WINDOW); /* grace period */
         h->unconsumed = 0;
         http2_flush(h);
     }
@@ -320,7 +320,7 @@ static void on_read(struct connection *connection, struct bytes in)
         n = nghttp2_session_mem_recv(h->session, kept.data, kept.len);
     }
     if (n < 0) {
-        /* A flood, a bomb or garbage: the client is told if it still listens. */
+        /* The client sent a flood, an HPACK bomb or garbage. Send GOAWAY in case it still reads. */
         nghttp2_session_terminate_session(h->session, n == NGHTTP2_ERR_BAD_CLIENT_MAGIC ? NGHTTP2_PROTOCOL_ERROR
                                                                                         : NGHTTP2_ENHANCE_YOUR_CALM);
         connection_close_when_drained(connection);
@@ -387,7 +387,7 @@ static const struct connection_protocol protocol = {
     .on_close = on_close,
 };
 
-/* etcd announces the frame size, and the number of streams only if it is limited. */
+/* Like etcd, announces the frame size, and the maximum number of streams only if a limit is configured. */
 static void send_settings(struct http2 *h)
 {
     nghttp2_settings_entry settings[2] = {{NGHTTP2_SETTINGS_MAX_FRAME_SIZE, 16384}};
@@ -436,7 +436,7 @@ void http2_drain(struct http2 *h)
     h->draining = true;
     nghttp2_submit_shutdown_notice(h->session);
     nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, drain_ping);
-    list_each(node, &h->streams) /* after GOAWAY: their clients don't come again on this connection */
+    list_each(node, &h->streams) /* after GOAWAY, so that clients do not retry on this connection */
     {
         stream_stop(container_of(node, struct stream, node));
     }

@@ -6,15 +6,15 @@
 #include <sys/socket.h>
 
 #define SOCKETS 2
-#define AHEAD_BYTES ((size_t)64 * 1024) /* of the answer, that wait for the stream's window */
+#define AHEAD_BYTES ((size_t)64 * 1024) /* response bytes buffered while the stream's window is closed */
 
 struct page {
     struct stream *stream;
     struct http1_client client;
-    struct connection *served; /* the other end; NULL once it is gone */
+    struct connection *served; /* the server end of the socket pair; NULL once it is freed */
     struct buffer in, out;
     bool in_complete, out_complete;
-    bool deferred; /* nghttp2 waits for more of the answer */
+    bool deferred; /* nghttp2 waits for more of the response */
 };
 
 /* --- the request -------------------------------------------------------------------------------------------------- */
@@ -29,7 +29,7 @@ static bool is_one_of(struct bytes name, const char *const *names)
     return false;
 }
 
-/* What is said about the message's form is said anew. */
+/* Formats the headers for HTTP/1.1. Omits Host, framing and hop-by-hop headers: the HTTP/1.1 client sets its own. */
 static struct bytes headers_of(struct stream *s, struct buffer *lines)
 {
     static const char *const own[] = {
@@ -75,7 +75,7 @@ void http_request_data_end(struct page *p)
     http1_client_more(&p->client);
 }
 
-/* --- the answer --------------------------------------------------------------------------------------------------- */
+/* --- the response ------------------------------------------------------------------------------------------------- */
 
 static ssize_t read_answer(nghttp2_session *session, int32_t id, uint8_t *buf, size_t length, uint32_t *flags,
                            nghttp2_data_source *source, void *user)
@@ -156,7 +156,7 @@ static void on_done(struct http1_client *client, const char *failure)
     wake(p);
 }
 
-/* --- both --------------------------------------------------------------------------------------------------------- */
+/* --- setup and teardown ------------------------------------------------------------------------------------------- */
 
 static void served_freed(struct connection *connection)
 {
@@ -220,7 +220,7 @@ void page_begin(struct stream *s)
     }
     if ((loop->max_connections != 0 && loop->connections + SOCKETS > loop->max_connections) ||
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0) {
-        refuse(s, NGHTTP2_REFUSED_STREAM); /* the client may ask again */
+        refuse(s, NGHTTP2_REFUSED_STREAM); /* the client may retry */
         return;
     }
     loop->connections += SOCKETS;

@@ -10,11 +10,11 @@
 
 #include "grpc/server_impl.h"
 
-/* The stream's head has come, and it asks for a page. */
+/* Starts to serve a stream whose complete headers show that it is a plain HTTP request. */
 void page_begin(struct stream *stream);
-void http_request_data(struct page *page, struct bytes in); /* of the request's body */
+void http_request_data(struct page *page, struct bytes in); /* the next part of the request body */
 void http_request_data_end(struct page *page);
-/* The stream is gone. */
+/* Called when the stream has closed. */
 void http_request_free(struct page *page);
 
 #endif

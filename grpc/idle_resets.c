@@ -23,7 +23,7 @@ static void begin_frame(struct idle_resets *filter, const uint8_t *head)
     }
 }
 
-/* Holds a header back until it is complete, because only then is it known whether the frame stays. */
+/* Buffers a frame header until it is complete, because only then can the filter decide whether to drop the frame. */
 static struct bytes gather_head(struct idle_resets *filter, struct bytes *in)
 {
     struct bytes part = take(in, IDLE_RESETS_HEAD_BYTES - filter->head_len);

@@ -12,10 +12,10 @@ enum { IDLE_RESETS_HEAD_BYTES = 9 };
 
 /* All zero at the start of a connection, before the client's preface. */
 struct idle_resets {
-    uint32_t last_stream; /* the highest that the client has opened */
+    uint32_t last_stream; /* the highest stream ID that the client has opened */
     uint32_t remaining;   /* bytes until the next frame */
     bool begun, dropping;
-    uint8_t head_len; /* of a frame header that is split across reads */
+    uint8_t head_len; /* bytes collected of a frame header that is split across reads */
     uint8_t head[IDLE_RESETS_HEAD_BYTES];
 };
 

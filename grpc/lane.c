@@ -1,12 +1,12 @@
-/* Admission control per priority class (lane). A call takes credit when it is passed to its service and returns it
- * when its response is sent (architecture.md, law 5). Long-lived streams (Watch, LeaseKeepAlive) take none; they
- * have their own per-message backpressure. */
+/* Admission control per priority class (lane). A call counts against its class's limit from the time it is passed to
+ * its service until its response is sent (architecture.md, law 5). Long-lived streams (Watch, LeaseKeepAlive) do not
+ * count; they have their own per-message backpressure. */
 #include "grpc/server_impl.h"
 
 static bool fits(const struct lane *lane, size_t bytes)
 {
     if (lane->operations == 0) {
-        return true; /* one is always let in, however large */
+        return true; /* an idle class admits a request of any size */
     }
     return (lane->limit.operations == 0 || lane->operations < lane->limit.operations) &&
            (lane->limit.bytes == 0 || lane->bytes + bytes <= lane->limit.bytes);

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#define UNCOUNTED_BYTES ((size_t)64 * 1024) /* of a decoded small request */
+#define UNCOUNTED_BYTES ((size_t)64 * 1024) /* decoded size that needs no memory claim */
 #define FREE_AT_ONCE ((size_t)1024 * 1024)
 
 static int check(const struct long_request *r, const ProtobufCMessage *message)
@@ -11,7 +11,7 @@ static int check(const struct long_request *r, const ProtobufCMessage *message)
     return message == NULL || r->check == NULL ? 0 : r->check(r->check_owner, message);
 }
 
-/* False: there are more fields, and r->message has those so far. */
+/* Decodes up to `fields` more fields. Returns false if others remain; r->message is then partial. */
 static bool unpack(struct long_request *r, size_t fields)
 {
     ProtobufCMessage *message;
@@ -84,7 +84,7 @@ static void on_claim(struct memory_claim *claim, bool granted)
     }
 }
 
-/* A small request of many fields grows fifty-fold, and its call may keep it for a long time. */
+/* Decoding can enlarge a small request fifty-fold, and its call may keep it long, so a large result needs a claim. */
 static bool unpack_small(struct long_request *r)
 {
     if (!unpack(r, SMALL_REQUEST_FIELDS)) {
@@ -99,7 +99,8 @@ static bool unpack_small(struct long_request *r)
     return true;
 }
 
-/* A stream's message may have a packed list, which counts as one field however long it is. */
+/* Tries to decode on the event loop. Not for a large stream message: a packed list of any length counts as one
+ * field. */
 static bool unpack_here(struct long_request *r)
 {
     return r->encoded.len <= SMALL_REQUEST_BYTES ? unpack_small(r) : !r->streamed && unpack(r, FEW_FIELDS);
@@ -112,7 +113,7 @@ bool long_request_begin(struct long_request *r)
         r->finished = true;
         return true;
     }
-    if (r->encoded.len <= SMALL_REQUEST_BYTES) { /* no claim covers its first fields while it waits */
+    if (r->encoded.len <= SMALL_REQUEST_BYTES) { /* drop the partial result: no claim covers it during the wait */
         arena_free(&r->arena);
         r->unpacker = NULL;
         r->message = NULL;
@@ -123,7 +124,7 @@ bool long_request_begin(struct long_request *r)
     return false;
 }
 
-/* --- the end ------------------------------------------------------------------------------------------------------ */
+/* --- freeing ------------------------------------------------------------------------------------------------------ */
 
 static void free_memory(struct loop_work *work)
 {
@@ -145,7 +146,7 @@ void long_request_end(struct long_request *r)
 {
     r->owner = NULL;
     if (r->out) {
-        return; /* it comes back here */
+        return; /* a worker thread has the request; decoded() calls this function again */
     }
     if (r->claim.waiting) {
         claim_release(&r->claim);

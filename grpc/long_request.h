@@ -15,35 +15,36 @@
 
 /* Decoding this many fields takes too little time and memory to count. */
 #define FEW_FIELDS 500
-/* A small request may have more before it has to wait: enough for three full lists of the default --max-txn-ops. */
+/* A small request is decoded on the event loop up to this many fields: three full lists of the default
+ * --max-txn-ops. */
 #define SMALL_REQUEST_FIELDS 2048
 
 struct long_request {
-    /* in */
+    /* set by the caller */
     struct request_memory *memory;
-    size_t *open; /* counts those that a thread has */
+    size_t *open; /* counter of the requests that are on worker threads */
     const ProtobufCMessageDescriptor *type;
-    int (*check)(const void *owner, const ProtobufCMessage *request); /* of server_options */
+    int (*check)(const void *owner, const ProtobufCMessage *request); /* see server_options.check */
     const void *check_owner;
     struct buffer encoded;
     /* For gzip and JSON: fills `encoded` from `input` on the worker thread, or sets `code` and `reason`. */
     void (*convert)(struct long_request *request);
     struct buffer input;
-    size_t input_at;  /* where `convert` begins, and then where it ended */
-    size_t max_bytes; /* of `encoded` */
-    bool streamed;    /* one of a stream's messages, which is freed as soon as it is delivered */
+    size_t input_at;  /* offset in `input` at which `convert` starts; afterwards, where it stopped */
+    size_t max_bytes; /* maximum size of `encoded` */
+    bool streamed;    /* a message of a stream; it is freed as soon as it is delivered */
     void (*done)(struct long_request *request);
-    /* The request has no memory: it waited too long, or its call kept the memory too long. The owner ends the call. */
+    /* Called if the request waited too long for memory, or held it too long. The owner must end the call. */
     void (*revoked)(struct long_request *request);
-    void *owner; /* NULL: nobody waits any more */
+    void *owner; /* NULL once the owner has abandoned the request */
 
-    /* out */
+    /* results */
     bool finished;
     enum grpc_code code; /* not GRPC_OK: the request is refused with `reason` */
     const char *reason;
     const ProtobufCMessage *message; /* NULL: `code` or `fault` says why */
     struct pb_fault fault;
-    int error; /* the check's; if it is not 0, the message may be incomplete */
+    int error; /* the result of `check`; if it is not 0, the message may be incomplete */
 
     /* private */
     struct loop_work work;
@@ -53,10 +54,10 @@ struct long_request {
     bool out;
 };
 
-/* The request comes from server_long_request, and the caller fills the rest of `in`. True: it is decoded and checked
- * already, and `done` is not called. */
+/* Starts to decode a request from server_long_request, after the caller has set the remaining input fields. Returns
+ * true if decoding and checking finished immediately; `done` is then not called. */
 bool long_request_begin(struct long_request *request);
-/* The call is over, or nobody waits: frees the request, or has it freed. */
+/* Releases the request. It is freed now, or when the worker thread is done with it. */
 void long_request_end(struct long_request *request);
 
 #endif

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include <stdlib.h>
 
-/* A copy of this many bytes costs about as much as a reference taken, followed and dropped. */
+/* Below this size, copying is cheaper than taking, following and dropping a reference. */
 #define SHARE_FROM ((size_t)4096)
 #define SEGMENT_BYTES ((size_t)4096 - sizeof(struct outgoing_segment) - 16)
 

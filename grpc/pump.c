@@ -32,7 +32,7 @@ ssize_t pump_run(struct pump *p, nghttp2_session *session, uint8_t *out, size_t 
     if (p->spill.len > 0) {
         put_spill(p);
     }
-    /* DATA frames pause by themselves when there is no room (pump_payload); others are short or go to the spill. */
+    /* DATA frames pause when the buffer is full (pump_payload). Other frames overflow into `spill`. */
     while (p->spill.len == 0) {
         const uint8_t *data;
         ssize_t n = nghttp2_session_mem_send(session, &data);

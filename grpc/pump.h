@@ -13,17 +13,17 @@
 struct pump {
     uint8_t *out;
     size_t len, cap;
-    struct buffer spill; /* of a frame that was longer than the room left */
+    struct buffer spill; /* the rest of a frame that did not fit in `out` */
 };
 
 /* For connection_protocol.produce: fills out, returns how many bytes, or a negative nghttp2 error. */
 ssize_t pump_run(struct pump *pump, nghttp2_session *session, uint8_t *out, size_t cap);
 
-/* For the data source's read callback: where up to len bytes of payload go, or NULL when there is no room in this
- * round (return NGHTTP2_ERR_PAUSE then). */
+/* For the data source's read callback: returns space for up to len bytes of payload. Returns NULL if the write buffer
+ * is full; the callback must then return NGHTTP2_ERR_PAUSE. */
 uint8_t *pump_payload(struct pump *pump, size_t len);
 
-/* For nghttp2's send_data callback: the head of the frame whose payload was written before. */
+/* For nghttp2's send_data callback: writes the frame header in front of the payload from pump_payload. */
 void pump_head(struct pump *pump, const uint8_t *head, size_t payload_len);
 
 void pump_free(struct pump *pump);

@@ -4,14 +4,15 @@
 #include "base/crc32c.h"
 #include "base/pb/pb.h"
 
-/* The pause between two attempts of a client that has one endpoint. With more, it often does not pause at all. */
+/* The range of pauses between the retries of a client with one endpoint. With more endpoints it often does not
+ * pause. */
 #define MIN_PAUSE_MS 20
 #define MAX_PAUSE_MS 200
 /* Attempts of one call have the same deadline, apart from the time in transit. */
 #define DEADLINE_JITTER_MS 200
-/* A client with other endpoints is very unlikely to pick this one so many times in a row. */
+/* After this many attempts the client gets the real error. One with other endpoints would have switched by then. */
 #define ATTEMPTS 24
-/* Without a deadline, a series of equal calls looks like the attempts of one, so wait until the client nearly gives up. */
+/* Without a deadline, identical calls look like retries of one call, so wait until near the client's limit of 100. */
 #define ATTEMPTS_WITHOUT_DEADLINE 96
 
 static bool is_write_of_go_client(const struct call *call)
@@ -58,7 +59,7 @@ const char *redirect_text(struct redirects *redirects, const struct call *call, 
             return error_text(error);
         }
     } else if (slot->digest == now.digest || now.last_ms > slot->last_ms + MAX_PAUSE_MS) {
-        *slot = now; /* otherwise another call is still being counted there */
+        *slot = now; /* take the slot, unless it still counts the attempts of another call */
     }
     return REDIRECT_TEXT;
 }

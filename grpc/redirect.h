@@ -13,10 +13,10 @@
 
 #define REDIRECT_TEXT "there is no connection available"
 
-/* The calls that were refused recently. Zeroed at first. */
+/* The calls that were refused recently. Zero-initialize it. */
 struct redirects {
     struct redirect {
-        uint32_t digest; /* of the connection and the request */
+        uint32_t digest; /* CRC-32C of the client's address and the request */
         uint32_t count;
         uint64_t deadline_ms, last_ms;
     } slots[256];

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include <stdlib.h>
 
-/* Paths share long beginnings and differ in their ends: the last bytes and the length tell them apart. */
+/* Hashes only the last 8 bytes and the length, because paths share long prefixes. */
 static size_t hash(struct bytes path)
 {
     uint64_t tail = 0;

@@ -188,7 +188,7 @@ static bool run_hook(struct loop_hook *hook)
     struct server *server = container_of(hook, struct server, hook);
     struct list resumed, *node;
     server->compressed_bytes = 0;
-    if (server->releasing) { /* not in server_start, which the core calls in the middle of its turn */
+    if (server->releasing) { /* deferred from server_start, which the core calls in mid-iteration */
         release_all(server);
     }
     list_init(&resumed);
@@ -214,7 +214,7 @@ static void set_defaults(struct server *server)
     o->keepalive_min_time_ms = o->keepalive_min_time_ms == 0 ? 5000 : o->keepalive_min_time_ms;
     o->keepalive_interval_ms = o->keepalive_interval_ms == 0 ? 7200000 : o->keepalive_interval_ms;
     o->keepalive_timeout_ms = o->keepalive_timeout_ms == 0 ? 20000 : o->keepalive_timeout_ms;
-    /* With the answer goes the revision that it pins (architecture.md "pin"). */
+    /* Aborting a stalled response also releases the revision that it pins (architecture.md, "pin"). */
     o->answer_timeout_ms = o->answer_timeout_ms == 0 ? 30000 : o->answer_timeout_ms;
     server->http1 = o->http1;
     server->http1.memory = &server->request_memory;
@@ -332,7 +332,7 @@ void server_start(struct server *server)
     loop_again(server->loop);
 }
 
-/* --- the way down ------------------------------------------------------------------------------------------------- */
+/* --- shutdown ----------------------------------------------------------------------------------------------------- */
 
 void server_session_gone(struct server *server)
 {
@@ -356,7 +356,7 @@ static void close_connections(struct server *server, bool all)
             if (all || connection->protocol == &sniff_protocol || connection->protocol == &held_protocol) {
                 connection_close(connection);
             } else if (http1_idle(connection)) {
-                connection_close_when_drained(connection); /* an answer may still be on its way */
+                connection_close_when_drained(connection); /* a response may not be fully sent yet */
             }
         }
     }

@@ -19,23 +19,23 @@ struct server;
 struct tls;
 
 struct server_lane {
-    size_t operations; /* calls of the lane that services hold at the same time; 0 = no limit */
-    size_t bytes;      /* their requests' encoded bytes; 0 = no limit */
+    size_t operations; /* maximum concurrent calls in the priority class; 0 = no limit */
+    size_t bytes;      /* maximum total size of their encoded requests; 0 = no limit */
 };
 
 /* A zeroed struct means etcd's defaults. */
 struct server_options {
-    uint32_t max_concurrent_streams; /* a connection's; 0 or UINT32_MAX = not announced */
+    uint32_t max_concurrent_streams; /* per connection; 0 or UINT32_MAX = no limit is announced */
     size_t max_receive_bytes;        /* longest request message; 0 = 2,097,152 */
-    uint64_t keepalive_min_time_ms;  /* client pings closer than this are strikes; 0 = 5 s */
+    uint64_t keepalive_min_time_ms;  /* more frequent client pings count as violations; 0 = 5 s */
     uint64_t keepalive_interval_ms;  /* server PING after this idle time; 0 = 2 h */
-    uint64_t keepalive_timeout_ms;   /* connection closed if that is unanswered; 0 = 20 s */
+    uint64_t keepalive_timeout_ms;   /* close the connection if that PING gets no ack in this time; 0 = 20 s */
     uint64_t answer_timeout_ms;      /* abort if the client reads nothing of a response for this long; 0 = 30 s */
     size_t max_connections;          /* 0 = no limit */
     struct server_lane lanes[CALL_LANES];
-    struct http1_options http1; /* handle: for everything that is not gRPC; NULL = 404 */
-    /* Called with each call before its service (unary: after decoding, as grpc-go's interceptors): 0, or an error that
-     * ends the call. For capability, learner, client-api-version, hasleader. May be NULL. */
+    struct http1_options http1; /* its `handle` serves all non-gRPC requests; NULL = respond with 404 */
+    /* Called before a call reaches its service (for unary calls after decoding, as in grpc-go). Returns 0, or an error
+     * that fails the call. Used for the capability, learner, client-api-version and hasleader checks. May be NULL. */
     int (*intercept)(void *owner, struct call *call);
     /* Validates a unary request after `intercept`; returns 0 or an error. It is meant for checks that are expensive
      * for large requests. It may run on any thread, so it may read only the request and immutable state. It is
@@ -62,9 +62,9 @@ struct call_counts *server_counts(const struct server *server, const struct call
 
 enum server_protocols { SERVER_BOTH, SERVER_GRPC_ONLY, SERVER_HTTP_ONLY };
 
-/* Binds and listens (host, port, reason as listener_open). May be called for several addresses. Accepting begins with
- * server_start: etcd answers clients only after the member has published itself. Returns the bound port, 0 for a Unix
- * socket, or a negative errno. */
+/* Binds and listens; see listener_open for host, port and reason. May be called for several addresses. Connections are
+ * accepted only after server_start, because etcd serves clients only after the member has published itself. Returns the
+ * bound port, 0 for a Unix socket, or a negative errno. */
 int server_listen(struct server *server, const char *host, int port, enum server_protocols protocols, struct tls *tls,
                   char *reason, size_t reason_size);
 void server_start(struct server *server);
@@ -72,15 +72,15 @@ void server_start(struct server *server);
  * until server_start. */
 void server_accept_status_clients(struct server *server);
 
-/* Graceful stop: no more connections, GOAWAY to each. Streams of messages (watches, keepalives), which would not end by
- * themselves, are cancelled with ERR_STOPPED at once, after what they have queued; other calls may run on until
- * grace_ms, then they are cancelled too and the connections closed. on_stopped when nothing is left. (etcd lets its
- * streams be until its grace of 7 s is over, and closes their connections then: clients see Unavailable as well.) */
+/* Stops gracefully: closes the listeners and sends GOAWAY on each connection. Long-lived streams (watches, keepalives)
+ * fail with ERR_STOPPED right after their queued messages. Other calls get grace_ms to finish; then their connections
+ * are closed. on_stopped is called when no connection is left. (etcd keeps streams open for its grace period of 7 s and
+ * then closes their connections; clients see Unavailable in both cases.) */
 void server_stop(struct server *server, uint64_t grace_ms, void (*on_stopped)(void *owner), void *owner);
-/* Ends the streams for which `wanted` is true, after what they have queued, with this error; on_cancel tells their
- * services. */
+/* Fails the streaming calls for which `wanted` returns true with this error, after their queued messages. Their
+ * services get on_cancel. */
 void server_cut_streams(struct server *server, bool (*wanted)(const struct call *call), int error);
-void server_free(struct server *server); /* after on_stopped, or closes everything hard */
+void server_free(struct server *server); /* closes any remaining connections immediately */
 
 struct server_stats {
     size_t connections, streams, calls[CALL_LANES], waiting[CALL_LANES];
@@ -106,7 +106,7 @@ void server_check(const struct server *server);
 size_t *server_work_count(struct server *server);
 /* The memory limit for requests in flight. Other ports of the process share it through http1_options.memory. */
 struct request_memory *server_request_memory(struct server *server);
-/* A new request to decode (grpc/long_request.h), with `memory` and `open` set. */
+/* Allocates a request to decode (grpc/long_request.h), with `memory` and `open` set. */
 struct long_request *server_long_request(struct server *server);
 
 #endif

@@ -1,5 +1,5 @@
-/* Invariants that hold between loop iterations: all admission credit belongs to a call, and totals match their
- * parts. */
+/* Checks the invariants that hold between loop iterations: the admission counters match the calls, and each
+ * connection's totals match its streams. */
 #include "base/check.h"
 #include "grpc/server_impl.h"
 

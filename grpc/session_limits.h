@@ -8,7 +8,7 @@
 
 #include <nghttp2/nghttp2.h>
 
-/* Turns off those of the two limits that the nghttp2 in use has. */
+/* Disables these limits, if the installed nghttp2 has them. */
 void session_limits_lift(nghttp2_option *option);
 
 #endif

@@ -16,8 +16,8 @@
 
 #define HTTP2_PREFACE "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
-/* True if the bytes contain that setting, or if their first request is for /status or a page below it. False may change
- * with more bytes. */
+/* Returns true if the bytes contain that setting, or if their first request is for /status or a path below it. A false
+ * result may become true with more bytes. */
 bool status_client_detect(struct bytes first);
 
 #endif

@@ -4,7 +4,7 @@
 #include "grpc/http_request.h"
 #include <stdlib.h>
 
-/* Streams kept for later calls, with the smallest block of their arena. */
+/* The maximum number of streams kept for reuse. Each keeps the smallest block of its arena. */
 #define POOL_STREAMS 4096
 
 static void on_deadline(struct loop_timer *timer);
@@ -23,7 +23,7 @@ static struct stream *from_pool(struct server *server)
     return s;
 }
 
-/* Nobody waits for the thread that unpacks the request. */
+/* Releases the stream's long request, even if a worker thread is still decoding it. */
 static void drop_long_request(struct stream *s)
 {
     if (s->long_request != NULL) {
@@ -91,7 +91,7 @@ struct stream *stream_new(struct http2 *h, int32_t id)
     return s;
 }
 
-/* A call is ended once, and by one side: what may follow each phase. */
+/* The table of legal transitions ensures that a call ends once, either by its service or by the transport. */
 void stream_enter(struct stream *s, enum stream_phase phase)
 {
     enum {
@@ -154,8 +154,8 @@ static void on_claim(struct memory_claim *claim, bool granted)
     stream_resume(s);
 }
 
-/* The streams of a connection share its window and its bandwidth, and the client chooses their order. A sender is not
- * at fault while the server withholds a window, or while the connection as a whole keeps up. */
+/* Returns true if a slow upload is not the client's fault: the server withholds a window, or the connection as a whole
+ * is fast enough. Its streams share one window and its bandwidth, and the client chooses their order. */
 static bool sender_excused(const struct memory_claim *claim)
 {
     const struct stream *s = container_of(claim, const struct stream, claim);
@@ -169,7 +169,7 @@ static void on_buffered(struct memory_claim *claim, bool granted)
     stream_out_of_memory(container_of(claim, struct stream, buffered));
 }
 
-/* What the stream keeps beyond its claim. A page's body counts in its HTTP/1 connection. */
+/* The bytes that the stream buffers beyond its claim. A plain HTTP body is counted by its HTTP/1 connection. */
 static size_t unclaimed_bytes(const struct stream *s)
 {
     size_t kept = s->partial + s->waiting, claimed = claim_held(&s->claim);
@@ -209,14 +209,14 @@ void stream_drop_input(struct stream *s)
     stream_recount(s);
 }
 
-/* --- bytes -------------------------------------------------------------------------------------------------------- */
+/* --- incoming data ------------------------------------------------------------------------------------------------ */
 
 static bool takes_messages(const struct stream *s)
 {
     return s->phase == STREAM_BODY || (s->phase == STREAM_RUNNING && s->call.route->kind == CALL_STREAM);
 }
 
-/* A long message has announced itself: let it come in one go instead of 64 KiB a round trip. */
+/* Enlarges the window to the announced message length, so that the client is not limited to 64 KiB per round trip. */
 static void widen(struct stream *s)
 {
     int64_t wanted = (int64_t)s->reader.length + FRAME_HEAD;
@@ -226,13 +226,13 @@ static void widen(struct stream *s)
     }
 }
 
-/* Bytes go to the backlog, and the stream's window is not renewed. */
+/* While a stream is paused, its input goes to the backlog and it gets no window updates. */
 static bool paused(const struct stream *s)
 {
     return s->held || s->claim.waiting || (s->long_request != NULL && s->call.route->kind == CALL_STREAM);
 }
 
-/* A message is incomplete. Unless it is small, the rest may come only when there is memory for it and its copy. */
+/* Prepares for the rest of an incomplete message. A large one must first get memory for itself and its decoded copy. */
 static void expect_rest(struct stream *s)
 {
     if (s->reader.length > SMALL_REQUEST_BYTES && s->claim.share == NULL) {
@@ -249,7 +249,7 @@ static void expect_rest(struct stream *s)
 static struct bytes read_messages(struct stream *s, struct bytes in)
 {
     while (in.len > 0 && takes_messages(s) && !paused(s)) {
-        /* In pieces, so that a message that is not small makes its claim even if all of it is in the backlog. */
+        /* Read in chunks, so that a large message claims memory even if all of it is already in the backlog. */
         struct bytes piece = bytes_of(in.data, in.len < SMALL_REQUEST_BYTES ? in.len : SMALL_REQUEST_BYTES), message;
         bool compressed;
         enum frame_result result = frame_read(&s->reader, &piece, &message, &compressed);
@@ -285,7 +285,7 @@ static void consume(struct stream *s, size_t n)
     }
 }
 
-/* END_STREAM, once all messages before it are delivered. */
+/* Processes END_STREAM, once all messages before it are delivered. */
 static void tell_end(struct stream *s)
 {
     if (s->end_told || !s->half_closed || paused(s) || s->backlog.len > 0 || !takes_messages(s)) {
@@ -296,7 +296,7 @@ static void tell_end(struct stream *s)
         stream_deliver_only(s);
     } else if (s->phase == STREAM_BODY) {
         stream_finish(s, GRPC_UNKNOWN, bytes_str(s->reader.in_message ? "unexpected EOF" : "EOF"));
-    } else if (s->reader.in_message) { /* an end inside a prefix is one to grpc-go */
+    } else if (s->reader.in_message) { /* grpc-go treats an end inside a length prefix as a normal end */
         stream_break_off(s, GRPC_INTERNAL, "unexpected EOF");
     } else if (s->call.handler != NULL && s->call.handler->on_half_close != NULL) {
         s->call.handler->on_half_close(&s->call);
@@ -358,7 +358,7 @@ void stream_resume(struct stream *s)
     tell_end(s);
 }
 
-/* --- the end ------------------------------------------------------------------------------------------------------ */
+/* --- cancellation and closing ------------------------------------------------------------------------------------- */
 
 void stream_drop_source(struct stream *s)
 {
@@ -369,7 +369,7 @@ void stream_drop_source(struct stream *s)
     }
 }
 
-/* Takes the call from the service. It is not answered yet. */
+/* Takes the call away from the service. The caller sends the status, if any. */
 void stream_cancel(struct stream *s, int reason)
 {
     CHECK(s->phase == STREAM_RUNNING);
@@ -406,7 +406,7 @@ static void on_deadline(struct loop_timer *timer)
     if (s->phase == STREAM_RUNNING) {
         stream_cancel(s, ERR_CONTEXT_DEADLINE_EXCEEDED);
     }
-    if (s->phase == STREAM_ENDED) { /* an answer that is under way is broken off */
+    if (s->phase == STREAM_ENDED) { /* abort a response that is still being sent */
         reset(s);
         return;
     }

@@ -21,7 +21,7 @@ static void keep(struct stream *s, struct bytes name, struct bytes value)
     s->name_lengths |= 1u << name.len % 32;
 }
 
-/* "application/grpc", or with "+" or ";" and more behind it. */
+/* Accepts "application/grpc", optionally followed by "+" or ";" and a suffix. */
 static void content_type(struct stream *s, struct bytes value)
 {
     const struct bytes base = bytes_str("application/grpc");
@@ -119,7 +119,7 @@ static bool pseudo(struct stream *s, struct bytes name, struct bytes value)
     return true;
 }
 
-/* True when the header is one that the transport keeps to itself. */
+/* Processes a header that belongs to the transport. Returns false for any other, which becomes call metadata. */
 static bool reserved(struct stream *s, struct bytes name, struct bytes value)
 {
     switch (name.len) {
@@ -153,7 +153,7 @@ static bool reserved(struct stream *s, struct bytes name, struct bytes value)
     }
 }
 
-/* For one that is no pseudo header. */
+/* Validates a header that is not a pseudo-header. */
 static bool is_good(const struct http2_header *header)
 {
     return nghttp2_check_header_name(header->name.data, header->name.len) &&
@@ -181,7 +181,7 @@ static void know(struct http2_known_header *known, const struct http2_header *he
     nghttp2_rcbuf_incref(known->value);
 }
 
-/* One that is no pseudo header. Each is looked for where it stood in the call before. */
+/* Processes a regular header. Skips validation if the previous call had the same header at the same position. */
 static bool regular(struct stream *s, const struct http2_header *header)
 {
     unsigned place = s->regular_count++ % HTTP2_KNOWN_HEADERS;
@@ -204,7 +204,7 @@ static bool regular(struct stream *s, const struct http2_header *header)
     return true;
 }
 
-/* Headers beyond the known ones share places with them, so nothing follows from those. */
+/* Sets call.alike. With more than HTTP2_KNOWN_HEADERS headers, cache slots are shared, so it is 0 (unknown). */
 static void find_alike(struct stream *s)
 {
     struct http2 *h = s->http2;
@@ -220,13 +220,13 @@ bool stream_header(struct stream *s, const struct http2_header *header)
     struct bytes name = header->name, value = header->value;
     s->header_bytes += name.len + value.len + 32; /* as HTTP/2 counts a header list */
     if (s->header_bytes > HTTP2_HEADER_BYTES) {
-        s->reset_code = NGHTTP2_FRAME_SIZE_ERROR; /* grpc-go: a header list that was cut off */
+        s->reset_code = NGHTTP2_FRAME_SIZE_ERROR; /* grpc-go's code for a truncated header list */
         return false;
     }
     return name.len > 0 && name.data[0] == ':' ? pseudo(s, name, value) : regular(s, header);
 }
 
-/* "/package.Service/Method": the last slash divides. */
+/* Rejects an unknown path. The last slash in "/package.Service/Method" separates the service from the method. */
 static void refuse_path(struct stream *s)
 {
     const struct routes *routes = &s->http2->server->routes;
@@ -255,7 +255,7 @@ static void refuse_head(struct stream *s, const char *status, enum grpc_code cod
     stream_refuse(s, status, code, bytes_str(message));
 }
 
-/* What makes a request no gRPC call at all. */
+/* Rejects a request whose headers are not those of a valid gRPC call. Returns true if it did. */
 static bool refused(struct stream *s)
 {
     if (s->hosts > 1) {
@@ -280,7 +280,7 @@ static bool refused(struct stream *s)
     return true;
 }
 
-/* A content type with "application/grpc" anywhere in it is a call's, good or bad. */
+/* A content type that contains "application/grpc" anywhere marks a gRPC call, even if the type is invalid. */
 static bool asks_for_page(const struct stream *s)
 {
     static const char call[] = "application/grpc";

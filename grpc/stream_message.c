@@ -2,7 +2,7 @@
 #include "grpc/gzip.h"
 #include "grpc/server_impl.h"
 
-/* One read holds hundreds of compressed messages, so the event loop must not inflate each of them to a small one. */
+/* The highest compression ratio that the event loop inflates itself. One read can hold hundreds of messages. */
 #define INFLATION_ON_LOOP 8
 
 static bool intercepted(struct stream *s)
@@ -22,7 +22,7 @@ static void refuse_malformed(struct stream *s, const struct pb_fault *fault)
     stream_break_off(s, GRPC_INTERNAL, arena_printf(&s->call.arena, "%s: %s", text, fault->reason));
 }
 
-/* The request is there, and its check has said `error`. */
+/* Passes a decoded request to its service, unless the interceptor or `error` (from options.check) rejects it. */
 static void run_checked(struct stream *s, const ProtobufCMessage *request, int error)
 {
     if (intercepted(s)) {
@@ -90,7 +90,7 @@ static void revoked(struct long_request *request)
     stream_out_of_memory(request->owner);
 }
 
-/* The message's bytes, which are in one of the stream's buffers or in the input. */
+/* Returns a buffer that owns the message: the stream's buffer if the message is in one, otherwise a copy. */
 static struct buffer take_over(struct stream *s, struct bytes message)
 {
     struct buffer taken = {0};
@@ -106,7 +106,7 @@ static struct buffer take_over(struct stream *s, struct bytes message)
     return taken;
 }
 
-/* True: it is decoded already, and `done` is not called. */
+/* Returns true if decoding finished immediately; `done` is then not called. */
 static bool begin_long(struct stream *s, struct bytes message, void (*done)(struct long_request *request))
 {
     struct server *server = s->http2->server;
@@ -153,7 +153,7 @@ static void run_unary(struct stream *s, struct bytes message)
 
 void stream_start(struct stream *s)
 {
-    if (s->call.route->kind != CALL_STREAM) { /* it waited for its lane */
+    if (s->call.route->kind != CALL_STREAM) { /* a call that waited for admission */
         stream_enter(s, STREAM_TAKEN);
         run_unary(s, buffer_bytes(&s->unpacked));
         buffer_free(&s->unpacked);
@@ -174,7 +174,7 @@ void stream_start(struct stream *s)
     s->in_message = false;
 }
 
-/* A unary call's message: to the service, or into the lane's queue. */
+/* Passes a unary call's request to the service, or queues it for admission. */
 static void unary_message(struct stream *s, struct bytes message)
 {
     s->call.request_bytes = s->lane_bytes = message.len;
@@ -189,7 +189,7 @@ static void unary_message(struct stream *s, struct bytes message)
     s->unpacked = queued;
 }
 
-/* A call that is answered by many messages begins, as in grpc-go, when it is certain that the request is one. */
+/* Keeps the request of a server-streaming call. As in grpc-go, the call starts only when the client half-closes. */
 static void only_message(struct stream *s, struct bytes message)
 {
     if (s->asked) {
@@ -313,6 +313,6 @@ void stream_deliver(struct stream *s, struct bytes message, bool compressed)
         buffer_free(&s->unpacked);
     }
     if (s->call.route->kind != CALL_STREAM) {
-        buffer_free(&s->reader.body); /* the request was unpacked, or is in the queue: no second copy while it runs */
+        buffer_free(&s->reader.body); /* the request was decoded or queued, so do not keep a second copy */
     }
 }

@@ -10,13 +10,13 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-/* A grpc-message longer than this is cut: it must fit a header. */
+/* A longer grpc-message is truncated, because it must fit in a header. */
 #define TEXT_BYTES ((size_t)4096)
 
-/* An answer that is copied behind its head rather than queued as two pieces. */
+/* A response up to this size is copied next to its length prefix, instead of being queued as a second segment. */
 #define SMALL_BYTES ((size_t)4096)
 
-/* What one event loop iteration compresses at most, and what a message counts beyond its size for zlib's setup. */
+/* The compression budget of one event loop iteration, and the extra charge per message for zlib's setup. */
 #define COMPRESS_BYTES ((size_t)64 * 1024)
 #define COMPRESS_SETUP_BYTES ((size_t)1024)
 
@@ -44,7 +44,7 @@ static size_t put_status(const struct stream *s, nghttp2_nv *out)
     return 2;
 }
 
-/* "application/grpc", with what the request had behind it. */
+/* The response's content type: "application/grpc", plus the request's suffix. */
 static struct bytes answer_type(struct stream *s)
 {
     if (s->content_type.len == 0) {
@@ -63,7 +63,7 @@ static size_t put_head(struct stream *s, const char *http_status, nghttp2_nv *ou
     return n;
 }
 
-/* --- towards nghttp2 ---------------------------------------------------------------------------------------------- */
+/* --- output to nghttp2 -------------------------------------------------------------------------------------------- */
 
 static ssize_t read_payload(nghttp2_session *session, int32_t id, uint8_t *buf, size_t length, uint32_t *flags,
                             nghttp2_data_source *data, void *user);
@@ -81,7 +81,7 @@ static void send_head(struct stream *s)
     http2_flush(s->http2);
 }
 
-/* There is something new to send: gets the stream's DATA going (again). */
+/* Starts or resumes the stream's DATA frames, because there is new output. */
 static void wake(struct stream *s)
 {
     if (!s->headers_sent) {
@@ -103,7 +103,7 @@ static void send_trailers(struct stream *s)
     nghttp2_submit_trailer(s->http2->session, s->id, trailer, n);
 }
 
-/* The answer is in the write buffer: its credit is free. */
+/* Called when the whole response is in the write buffer. Releases the call's admission. */
 static void finished(struct stream *s)
 {
     s->finished = true;
@@ -119,7 +119,7 @@ static void source_broke(struct stream *s, int error)
     s->text = bytes_str(error_text(error));
 }
 
-/* At most cap bytes of what the source has. */
+/* Reads at most cap bytes from the response's source. */
 static size_t pull_source(struct stream *s, uint8_t *out, size_t cap)
 {
     if (cap > s->source_left) {
@@ -155,7 +155,7 @@ static ssize_t read_payload(nghttp2_session *session, int32_t id, uint8_t *buf, 
     struct http2 *h = s->http2;
     (void)session, (void)id, (void)buf, (void)user;
     if (s->source != NULL && h->pump.len > 0 && loop_late(h->server->loop, LOOP_WRITE_NS)) {
-        h->late = true; /* many small rows: the rest goes out in the next turn */
+        h->late = true; /* the iteration is out of time; send the rest in the next one */
         return NGHTTP2_ERR_PAUSE;
     }
     uint8_t *payload = pump_payload(&h->pump, length);
@@ -181,7 +181,7 @@ static ssize_t read_payload(nghttp2_session *session, int32_t id, uint8_t *buf, 
     return (ssize_t)n;
 }
 
-/* END_STREAM is out. A client that still sends is told to stop, as grpc-go does. */
+/* Like grpc-go, resets the stream if the response is complete but the client is still sending. */
 void stream_sent_end(struct stream *s)
 {
     if (!s->half_closed) {
@@ -189,22 +189,21 @@ void stream_sent_end(struct stream *s)
     }
 }
 
-/* --- ends --------------------------------------------------------------------------------------------------------- */
+/* --- ending a call ------------------------------------------------------------------------------------------------ */
 
-/* The service's part is over; what was queued and the status are still to go. */
+/* Ends the service's part of the call. The queued messages and the status remain to be sent. */
 static void end_call(struct stream *s, enum grpc_code code, struct bytes text)
 {
     stream_enter(s, STREAM_ENDED);
     s->answered = true;
     s->http2->answering++;
     s->call.handler = NULL;
-    s->call.stage_ns[CALL_ANSWERED] = clock_monotonic_ns(); /* a turn may have waited for the disk */
+    s->call.stage_ns[CALL_ANSWERED] = clock_monotonic_ns(); /* the loop's cached time may be stale */
     s->progress_ms = loop_now_ms(s->http2->server->loop);
     s->code = code;
     s->text = text;
     if (s->source == NULL) {
-        lane_give(s); /* what is left is small, and its number bounded (HTTP2_ANSWERS): a client that doesn't read its
-                         answers must not keep credit from others */
+        lane_give(s); /* a slow reader must not block admission; HTTP2_ANSWERS bounds the queued responses */
     }
     if (s->reader.body.len > 0 || s->backlog.len > 0 || s->buffered.bytes > 0 || s->claim.bytes > 0 ||
         s->long_request != NULL) {
@@ -267,7 +266,7 @@ static struct stream *of(struct call *call)
     return s;
 }
 
-/* bytes: with its head. */
+/* `bytes` includes the length prefix. */
 static void count_message(struct stream *s, size_t bytes)
 {
     s->sent_bytes += bytes;
@@ -298,7 +297,7 @@ static void queue_compressed(struct stream *s, struct bytes message)
     buffer_free(&packed);
 }
 
-/* framed: room for the head, then the message; in the call's arena. */
+/* `framed` is in the call's arena. It holds FRAME_HEAD free bytes for the prefix, then the message. */
 static void queue_framed(struct stream *s, uint8_t *framed, size_t size)
 {
     frame_put_head(framed, false, (uint32_t)size);

@@ -41,7 +41,7 @@ int text_timeout(struct bytes value, uint64_t *timeout_ns)
     if (unit == 0) {
         return ERR_INVALID;
     }
-    uint64_t most = (uint64_t)INT64_MAX / unit; /* 99999999H is more than Go's Duration: it takes the longest */
+    uint64_t most = (uint64_t)INT64_MAX / unit; /* 99999999H overflows Go's Duration, so Go saturates */
     *timeout_ns = number > most ? (uint64_t)INT64_MAX : number * unit;
     return 0;
 }
@@ -138,7 +138,8 @@ static bool base64_byte(uint8_t c)
     return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c == '+' || c == '/';
 }
 
-/* Padding begins at `at`: right if it is one or two '=' that fill the last four characters. */
+/* Validates padding that starts at `at`: one or two '=' that complete the last group. Returns -1 or the error
+ * offset. */
 static ssize_t padding_fault(struct bytes value, size_t at)
 {
     if (at % 4 < 2 || (at % 4 == 2 && value.data[at + 1] != '=')) {

@@ -229,7 +229,7 @@ void client_outlast_outages(struct client *c)
     c->options.connect_wait_ms = 0;
 }
 
-/* --- giving calls to connections ---------------------------------------------------------------------------------- */
+/* --- assigning calls to connections ------------------------------------------------------------------------------- */
 
 static struct client_link *ready_link(struct client *c)
 {
@@ -244,7 +244,7 @@ static struct client_link *ready_link(struct client *c)
         }
         fallback = fallback == NULL ? link : fallback;
     }
-    c->next_link += fallback != NULL; /* so that the fallbacks take turns too */
+    c->next_link += fallback != NULL; /* so that the fallback links rotate too */
     return fallback;
 }
 
@@ -323,10 +323,10 @@ void client_link_retire(struct client_link *link)
     }
 }
 
-/* --- when there is none ---------------------------------------------------------------------------------------------
- * A server that is just starting is waited for, as etcd's client does it: scripts start one and put their first key. So
- * a refused connection, a name that nobody knows yet and a proxy without its server are tried again until the call's
- * time is over. What waiting doesn't change ends the calls at once: at every endpoint there is something else. */
+/* --- connection failures ---------------------------------------------------------------------------------------------
+ * Like etcd's client, calls wait for a server that is starting, because scripts often start one and write at once. A
+ * refused connection, an unknown host name and a proxy without a backend are retried until the call's deadline. Calls
+ * fail immediately if every endpoint has a permanent error, such as not being a gRPC server. */
 
 static bool any_hope(const struct client *c)
 {
@@ -358,7 +358,7 @@ const char *client_connected(const struct client *c)
     return NULL;
 }
 
-/* Of one connection to each endpoint. */
+/* The first endpoint_count links are one per endpoint. */
 const char *client_connect_errors(const struct client *c, struct arena *arena)
 {
     const char *text = NULL;
@@ -400,7 +400,7 @@ void client_link_failed(struct client_link *link, enum net_failure kind, const c
     link->trouble_kind = kind;
     link->lasting = lasting;
     if (client_no_grpc_endpoint(c) || (c->options.fail_fast && !any_hope(c))) {
-        struct list ending; /* who is told may begin another call */
+        struct list ending; /* a separate list, because on_end may start another call */
         list_init(&ending);
         list_splice(&ending, &c->waiting);
         while (!list_empty(&ending)) {
@@ -480,7 +480,7 @@ void client_end(struct client_call *call, enum grpc_code code, const char *text)
     if (call->handler->on_end != NULL) {
         call->handler->on_end(call, code, text);
     }
-    if (!call->in_callback) { /* else whoever called back frees it */
+    if (!call->in_callback) { /* otherwise client_call_released frees it */
         free_call(call);
     }
 }

@@ -11,8 +11,8 @@
  * If it passes while waiting for the response:
  *     4   context deadline exceeded
  *
- * With several endpoints, calls take turns. A call that a learner refuses goes to another endpoint, and an endpoint
- * that has stopped responding gets no new calls while there is another one.
+ * With several endpoints, calls use them round-robin. A call that a learner refuses goes to another endpoint, and an
+ * endpoint that has stopped responding gets no new calls while there is another one.
  *
  * Thread: event loop only. */
 #ifndef GRPC_CLIENT_CLIENT_H
@@ -38,7 +38,7 @@ struct client_metadata {
  * rejects a call's token before it has sent any response, the call is retried once with a new token. */
 struct client_tokens {
     const char *path; /* the method that issues tokens; it is called without one */
-    /* Starts that call. client_set_token or client_fail_token follows later, never from inside this function. */
+    /* Starts a call of that method. It must call client_set_token or client_fail_token later, not before it returns. */
     void (*fetch)(void *owner, struct client *client);
     /* Returns true if this status means that the token was rejected. */
     bool (*refused)(enum grpc_code code, const char *text);
@@ -60,18 +60,18 @@ struct client_options {
      * and not copied. NULL = no restriction. */
     const char *const *credentials_for;
     uint64_t dial_timeout_ms;      /* one attempt to connect; 0 = 20 s */
-    uint64_t connect_wait_ms;      /* a call without a timeout ends with 4 after so long unconnected; 0 = never */
-    uint64_t keepalive_time_ms;    /* PING after so long without a byte, while there are calls; 0 = never */
-    uint64_t keepalive_timeout_ms; /* for its answer; 0 = 6 s */
+    uint64_t connect_wait_ms;      /* a call without a timeout fails (code 4) if unconnected this long; 0 = never */
+    uint64_t keepalive_time_ms;    /* send a PING after this much silence, while there are calls; 0 = never */
+    uint64_t keepalive_timeout_ms; /* time to wait for the PING's ack; 0 = 6 s */
     size_t max_receive_bytes;      /* 0 = 2^31 - 1 */
     uint32_t window_bytes;         /* receive window of a stream; 0 = 4 MiB */
-    /* For https endpoints; tls_always: for those without a scheme too. */
+    /* Used for https endpoints and, with tls_always, for endpoints without a scheme. */
     const struct tls_options *tls;
-    struct tls *shared_tls; /* in its place, for several clients of a loop; outlives them */
+    struct tls *shared_tls; /* replaces `tls` for several clients of one loop; must outlive them */
     bool tls_always;
-    bool anonymous;  /* uses no connection on which its own certificate has a common name, even after a reload */
-    bool fail_fast;  /* a call fails with 14 when no endpoint can be reached, rather than wait */
-    bool for_status; /* a member that is not ready, or a learner, serves its status calls (grpc/status_client.h) */
+    bool anonymous;  /* refuse to connect with a client certificate that has a common name, even after a reload */
+    bool fail_fast;  /* fail calls with Unavailable instead of waiting if no endpoint is reachable */
+    bool for_status; /* ask unready members and learners to serve status calls too (grpc/status_client.h) */
     /* Called after each failed connection attempt, with the monotonic time since which calls wait. May be NULL. */
     void (*on_waiting)(void *owner, struct client *client, uint64_t since_ms);
     void *owner;
@@ -90,27 +90,27 @@ static inline uint64_t client_ping_ms(uint64_t wanted_ms)
 bool client_may_use(const struct client_options *options, const char *endpoint);
 #define CLIENT_PLAIN_TEXT "does not use TLS, and credentials for a TLS endpoint are never sent in plain text"
 
-/* loop NULL: the client makes one of its own, for the blocking functions. */
+/* If loop is NULL, the client creates its own, for use with the blocking functions. */
 struct client *client_new(struct loop *loop, const struct client_options *options);
-/* Cancels what still runs (on_end comes with code 1) and closes. */
+/* Cancels all open calls (on_end gets GRPC_CANCELLED), closes the connections and frees the client. */
 void client_free(struct client *client);
-/* The metadata of all later calls, replaced (token after a new authentication). */
+/* Replaces the metadata of all later calls, for example with a new token. */
 void client_set_metadata(struct client *client, const struct client_metadata *metadata, size_t count);
-/* The token of all calls from now on, those that wait for it included; "" = none is needed. */
+/* Sets the token for all later calls, and starts the calls that wait for it. "" means that no token is needed. */
 void client_set_token(struct client *client, const char *token);
 /* No token could be obtained: the calls that wait for one fail with this status. */
 void client_fail_token(struct client *client, enum grpc_code code, const char *text);
-/* The next call gets a new one. */
+/* Discards the token, so that the next call fetches a new one. */
 void client_drop_token(struct client *client);
 struct loop *client_loop(struct client *client);
-/* From now on connect_wait_ms is 0: for commands that run until they are stopped and must outlast a server's restart. */
+/* Sets connect_wait_ms to 0, for commands that run until they are stopped and must survive a server restart. */
 void client_outlast_outages(struct client *client);
 
 /* An endpoint that is connected ("127.0.0.1:2379", "unix:///path"); NULL = none. */
 const char *client_connected(const struct client *client);
 /* Describes the last connection error of each endpoint. NULL if no connection was attempted. */
 const char *client_connect_errors(const struct client *client, struct arena *arena);
-/* The kind of the first of those errors that concerns a certificate, or NET_FAILURE_OTHER. */
+/* The kind of the first connection error that concerns a certificate, or NET_FAILURE_OTHER. */
 enum net_failure client_certificate_failure(const struct client *client);
 /* True if no connection ever succeeded and no endpoint is a gRPC server, so waiting cannot help. Calls then fail
  * with code 14 (Unavailable). */
@@ -119,37 +119,37 @@ bool client_no_grpc_endpoint(const struct client *client);
 /* --- asynchronous ------------------------------------------------------------------------------------------------- */
 
 struct client_handler {
-    /* One message, without its length prefix; valid until it returns. May be NULL. */
+    /* Delivers one message, without its length prefix. The bytes are valid until the function returns. May be NULL. */
     void (*on_message)(struct client_call *call, struct bytes message);
-    /* Response headers have come (Watch: the stream is accepted). May be NULL. */
+    /* Called when the response headers arrive. For Watch, this means that the stream was accepted. May be NULL. */
     void (*on_headers)(struct client_call *call);
-    /* After client_writable was false. May be NULL. */
+    /* Called when the call is writable again after client_writable returned false. May be NULL. */
     void (*on_writable)(struct client_call *call);
-    /* Exactly once, last: the status. text is valid until it returns, never NULL. The call is freed after it. */
+    /* Delivers the final status, exactly once. text is never NULL. The text and the call are freed afterwards. */
     void (*on_end)(struct client_call *call, enum grpc_code code, const char *text);
 };
 
 struct client_call_options {
-    uint64_t timeout_ms;                    /* 0 = none; sent as grpc-timeout and kept here too */
-    const struct client_metadata *metadata; /* besides the client's */
+    uint64_t timeout_ms;                    /* 0 = none; sent as grpc-timeout and also enforced locally */
+    const struct client_metadata *metadata; /* in addition to the client's metadata */
     size_t metadata_count;
-    void *state; /* client_call_state */
+    void *state; /* returned by client_call_state */
 };
 
-/* Starts a call ("/etcdserverpb.KV/Range"). Never NULL: failures come by on_end, in a later turn. options may be
- * NULL. */
+/* Starts a call of the method at `path` ("/etcdserverpb.KV/Range"). Never returns NULL: on_end reports failures, in a
+ * later event loop iteration. options may be NULL. */
 struct client_call *client_open(struct client *client, const char *path, const struct client_handler *handler,
                                 const struct client_call_options *options);
 void *client_call_state(const struct client_call *call);
-/* The endpoint that it was sent to, as client_connected names it; NULL: it waits for a connection, or has lost it. */
+/* The call's endpoint, in client_connected's format. NULL if the call waits for a connection or has lost it. */
 const char *client_call_endpoint(const struct client_call *call);
 void client_send(struct client_call *call, struct bytes message); /* copied */
 void client_send_message(struct client_call *call, const ProtobufCMessage *message);
 bool client_writable(const struct client_call *call); /* false above 256 KiB queued */
-void client_half_close(struct client_call *call);     /* no more messages from here */
-/* RST_STREAM CANCEL; on_end comes with code 1 "context canceled" before it returns. */
+void client_half_close(struct client_call *call);     /* signals that no more messages follow */
+/* Sends RST_STREAM. Calls on_end with GRPC_CANCELLED and "context canceled" before it returns. */
 void client_cancel(struct client_call *call);
-/* Reading credit: while held, on_message does not come and the window is not renewed. */
+/* Backpressure: while a call is held, on_message is not called and the stream gets no window updates. */
 void client_hold(struct client_call *call, bool hold);
 
 /* --- blocking ----------------------------------------------------------------------------------------------------- */
@@ -160,22 +160,21 @@ struct client_status {
     const char *endpoint; /* client_call_endpoint when it ended */
 };
 
-/* One call, start to end. Returns status->code. On GRPC_OK *response is unpacked into the arena. timeout_ms 0 =
- * none. */
+/* Runs one call to completion and returns status->code. On GRPC_OK, *response is decoded into the arena. A timeout_ms
+ * of 0 means none. */
 enum grpc_code client_unary(struct client *client, const char *path, uint64_t timeout_ms,
                             const ProtobufCMessage *request, const ProtobufCMessageDescriptor *response_type,
                             struct arena *arena, ProtobufCMessage **response, struct client_status *status);
 
-/* A stream for programs that block. */
+/* A streaming call with a blocking interface. */
 struct client_stream;
 struct client_stream *client_stream_open(struct client *client, const char *path, uint64_t timeout_ms);
 void client_stream_send(struct client_stream *stream, const ProtobufCMessage *message);
 void client_stream_half_close(struct client_stream *stream);
-/* Waits for the next message, at most wait_ms (-1 = as long as it takes).
- * 1: *message is unpacked into the arena. 0: nothing within wait_ms. -1: the stream is over, see *status (text in
- * arena). */
+/* Waits up to wait_ms (-1 = forever) for the next message. Returns 1 if *message was decoded into the arena, 0 on
+ * timeout, or -1 if the stream has ended; *status then has the result, with its text in the arena. */
 int client_stream_receive(struct client_stream *stream, int64_t wait_ms, const ProtobufCMessageDescriptor *type,
                           struct arena *arena, ProtobufCMessage **message, struct client_status *status);
-void client_stream_close(struct client_stream *stream); /* cancels it if it still runs */
+void client_stream_close(struct client_stream *stream); /* cancels the call if it is still open */
 
 #endif

@@ -67,7 +67,7 @@ struct received {
 
 struct client_stream {
     struct client *client;
-    struct client_call *call; /* NULL once it is over */
+    struct client_call *call; /* NULL once the call has ended */
     struct list received;
     size_t received_bytes;
     enum grpc_code code;
@@ -75,7 +75,7 @@ struct client_stream {
     const char *endpoint;
 };
 
-/* Messages that nobody took yet; above it the stream is not read. */
+/* Reading pauses while more than this many bytes of messages wait for client_stream_receive. */
 #define RECEIVED_BYTES ((size_t)4 * 1024 * 1024)
 
 static void stream_message(struct client_call *call, struct bytes message)

@@ -9,10 +9,10 @@
 #define ALERT 21
 #define HANDSHAKE 22
 
-/* --- asking for TLS ----------------------------------------------------------------------------------------------- */
+/* --- probing for TLS ---------------------------------------------------------------------------------------------- */
 
-/* A record with a ClientHello of TLS 1.2 without extensions. Whether it is accepted or refused with an alert is all the
- * same. */
+/* Writes a record with a TLS 1.2 ClientHello without extensions. It does not matter whether the server accepts it: an
+ * alert also proves that the server speaks TLS. */
 static size_t put_hello(uint8_t *out)
 {
     static const uint8_t before[] = {HANDSHAKE, 3, 1, 0, 47, 1, 0, 0, 43, 3, 3}; /* lengths, versions */
@@ -76,9 +76,9 @@ void client_tls_probe(struct client_link *link, void (*probed)(struct client_lin
     dial_start(&link->dial, link->client->loop, link->endpoint->host, link->endpoint->port, ASK_MS);
 }
 
-/* --- what is said of it ------------------------------------------------------------------------------------------- */
+/* --- the diagnosis ------------------------------------------------------------------------------------------------ */
 
-/* The first line of its answer, without what is not for a terminal. */
+/* The first line of the server's response, with unprintable characters replaced. */
 static const char *first_line(const struct client_link *link, char *out)
 {
     size_t n = 0;
@@ -97,13 +97,13 @@ static bool has_status(const struct client_link *link, const char *begin)
            memcmp(link->first + 9, begin, len) == 0;
 }
 
-/* A member's port for other members speaks HTTP/1.1 alone, and says so. */
+/* A peer port supports only HTTP/1.1, and responds to the HTTP/2 preface with status 505. */
 static bool is_for_members(const struct client_link *link)
 {
     return has_status(link, "505");
 }
 
-/* A proxy answers so for a server that is just starting. */
+/* Other 5xx statuses may be temporary: a proxy sends them while its backend is starting. */
 static bool may_pass(const struct client_link *link)
 {
     return has_status(link, "5") && !is_for_members(link);

@@ -13,27 +13,27 @@
 #include <nghttp2/nghttp2.h>
 
 struct client_endpoint {
-    char *host;             /* or a path */
+    char *host;             /* or the path of a Unix socket */
     int port;               /* -1 = Unix socket */
     char *authority, *name; /* name: "host:port", or "unix:…" as it was given */
     bool tls;
-    bool forbidden; /* by client_may_use */
+    bool forbidden; /* client_may_use returned false */
 };
 
 enum client_link_phase {
     LINK_IDLE,
     LINK_DIALING,
-    LINK_GREETING, /* connected; the server's SETTINGS are awaited */
-    LINK_ASKING,   /* whether it speaks TLS */
+    LINK_GREETING, /* connected; waiting for the server's SETTINGS */
+    LINK_ASKING,   /* probing whether the server expects TLS */
     LINK_READY,
     LINK_BACKOFF
 };
 
-/* One connection to one endpoint; made again when it breaks. One that the server wants to end while calls are on it is
- * retired: it stays until they are over, and another link has its place. */
+/* One connection to one endpoint, which is redialed when it breaks. If the server sends GOAWAY while calls are open,
+ * the link is retired: a new link replaces it, and it stays open until those calls finish. */
 struct client_link {
     struct client *client;
-    size_t place; /* in client.links */
+    size_t place; /* index in client.links */
     bool retired;
     struct list node; /* of client.retired */
     struct loop_later freeing;
@@ -45,21 +45,21 @@ struct client_link {
     nghttp2_session *session;
     struct pump pump;
     struct list calls;       /* of client_call.node */
-    struct loop_timer timer; /* of the phase: greeting, backoff; keepalive */
+    struct loop_timer timer; /* handshake timeout, backoff or keepalive, depending on the phase */
     uint64_t last_read_ms, pinged_ms, backoff_ms;
     uint64_t asked_ms;       /* when the first call since the last read started; 0 = there was none */
-    uint64_t avoid_until_ms; /* it is a learner */
+    uint64_t avoid_until_ms; /* set when the endpoint refuses a call; other links are preferred until then */
     bool ping_sent, draining;
-    bool settled; /* the server's SETTINGS came */
-    bool silent;  /* they did not within their time, or a ping got no answer */
+    bool settled; /* the server's SETTINGS arrived */
+    bool silent;  /* the server's SETTINGS or a ping ack timed out */
     bool asked_tls, said_hello, tls;
     void (*probed)(struct client_link *link);
-    uint8_t first[64]; /* what the server said first */
+    uint8_t first[64]; /* the first bytes from the server */
     size_t first_len;
     char *identity_error; /* why the connection is being closed (client_options.anonymous) */
-    char *trouble;        /* why it couldn't be used the last time; NULL since it can */
+    char *trouble;        /* why the last connection attempt failed; NULL once one succeeds */
     enum net_failure trouble_kind;
-    bool lasting; /* the trouble is of a kind that waiting doesn't end */
+    bool lasting; /* `trouble` is permanent: retrying will not help */
 };
 
 struct client_header {
@@ -71,8 +71,8 @@ struct client {
     struct loop *loop;
     bool own_loop;
     struct client_options options;
-    struct tls *tls;  /* for the endpoints that want it */
-    char *tls_reason; /* why there is none */
+    struct tls *tls;  /* for the endpoints that use TLS */
+    char *tls_reason; /* why `tls` could not be created */
     struct client_endpoint *endpoints;
     size_t endpoint_count;
     struct client_link **links;
@@ -95,7 +95,7 @@ struct client {
 
 struct client_call {
     struct client *client;
-    struct client_link *link; /* NULL while it waits */
+    struct client_link *link; /* NULL while the call waits for a connection */
     int32_t id;
     const struct client_handler *handler;
     void *state;
@@ -110,12 +110,12 @@ struct client_call {
     struct buffer backlog;
     bool half_close, deferred, held, was_full, ended, in_callback, headers_told;
     bool has_status;
-    /* If the call may be sent again: what was sent, until there is an answer. */
+    /* A copy of the sent messages for a possible retry, kept until the first response arrives. */
     struct buffer sent;
     struct loop_timer retry;
     unsigned token_number, learner_refusals;
     bool answered, token_renewed;
-    bool over; /* the stream has ended, and there is a backlog to be read before the call does */
+    bool over; /* the stream has closed, but the call ends only after its backlog is delivered */
     uint32_t over_code;
     enum grpc_code code;
     unsigned http_status;
@@ -124,46 +124,46 @@ struct client_call {
 
 /* --- client.c ----------------------------------------------------------------------------------------------------- */
 void client_begin(struct client_call *call);
-void client_wait(struct client_call *call); /* until a connection becomes ready */
+void client_wait(struct client_call *call); /* queues the call until a connection is ready */
 void client_end(struct client_call *call, enum grpc_code code, const char *text);
-void client_call_released(struct client_call *call); /* after in_callback: frees it if it ended meanwhile */
+void client_call_released(struct client_call *call); /* clears in_callback; frees the call if it has ended */
 void client_link_ready(struct client_link *link);
 void client_link_retire(struct client_link *link);
 void client_link_free(struct client_link *link);
-/* The link has begun its backoff. The failure is told in two parts: grpc-go's words, and what is meant for people. */
+/* Reports a failed attempt after the backoff has started. `words` is grpc-go's prefix, and `trouble` the cause. */
 void client_link_failed(struct client_link *link, enum net_failure kind, const char *words, const char *trouble,
                         bool lasting);
 
 /* --- client_link.c ------------------------------------------------------------------------------------------------ */
 void client_link_dial(struct client_link *link);
 void client_link_close(struct client_link *link);
-void client_link_busy(struct client_link *link); /* it has a call */
+void client_link_busy(struct client_link *link); /* called when a call starts on the link */
 /* False for a link that has stopped responding, which this function then probes, and for a learner. */
 bool client_link_preferred(struct client_link *link);
-void client_link_avoid(struct client_link *link); /* it has refused a call as a learner */
+void client_link_avoid(struct client_link *link); /* called when the endpoint refused a call, as a learner does */
 void client_link_on_goaway(struct client_link *link, const nghttp2_goaway *why);
 
 /* --- client_tokens.c ---------------------------------------------------------------------------------------------- */
 bool client_wants_token(const struct client_call *call);
 const char *client_token_of(struct client_call *call); /* NULL = none */
-bool client_token_awaited(struct client_call *call);   /* it waits there then, and begins later */
+bool client_token_awaited(struct client_call *call);   /* true: the call was queued until a token arrives */
 
 /* --- client_retry.c ----------------------------------------------------------------------------------------------- */
-void client_keep(struct client_call *call, struct bytes); /* a frame that was sent */
+void client_keep(struct client_call *call, struct bytes); /* saves a sent message for a retry */
 void client_answered(struct client_call *call);
-/* True if the call does not end with this status, but is sent again. */
+/* Retries the call if this status allows it. Returns true if it did; the call then does not end. */
 bool client_send_again(struct client_call *call, enum grpc_code code, const char *text);
 
 /* --- client_diagnose.c -------------------------------------------------------------------------------------------- */
 void client_tls_probe(struct client_link *link, void (*probed)(struct client_link *link)); /* sets link->tls */
-/* Describes what is there instead of a gRPC server. True if waiting will not change that. */
+/* Describes what the endpoint did instead of responding as a gRPC server. Returns true if waiting will not help. */
 bool client_diagnose(const struct client_link *link, char *text, size_t size);
 
 /* --- client_wire.c ------------------------------------------------------------------------------------------------ */
 void client_wire_globals(struct client *client);
 void client_wire_start(struct client_link *link, struct client_call *call);
-void client_wire_wake(struct client_call *call);   /* more to send */
-void client_wire_forget(struct client_call *call); /* RST_STREAM, no more callbacks */
+void client_wire_wake(struct client_call *call);   /* called when there is more to send */
+void client_wire_forget(struct client_call *call); /* sends RST_STREAM; no more callbacks follow */
 void client_wire_consume(struct client_call *call, size_t n);
 
 #endif

@@ -14,8 +14,8 @@
 #define BACKOFF_FIRST_MS 100
 #define BACKOFF_MOST_MS 10000
 #define UNRESPONSIVE_MS 1000
-#define AVOID_LEARNER_MS 5000  /* it may be promoted at any time */
-#define GREETING_LEAST_MS 2000 /* however short the time for a dial is */
+#define AVOID_LEARNER_MS 5000  /* short, because a learner may be promoted at any time */
+#define GREETING_LEAST_MS 2000 /* minimum wait for SETTINGS, even with a shorter dial timeout */
 
 static uint64_t now_ms(const struct client_link *link)
 {
@@ -37,9 +37,9 @@ static void back_off(struct client_link *link)
     set_timer(link, link->backoff_ms);
 }
 
-/* --- pings ----------------------------------------------------------------------------------------------------------
- * As grpc-go sends them: only while there are calls, and only after a silence. A server that finds them too many says
- * so with its GOAWAY, and gets half as many on the next connection. */
+/* --- pings -----------------------------------------------------------------------------------------------------------
+ * As in grpc-go, pings are sent only while there are calls, and only after a silence. If a server's GOAWAY reports
+ * too_many_pings, the ping interval doubles. */
 
 static void watch_silence(struct client_link *link)
 {
@@ -82,7 +82,7 @@ void client_link_avoid(struct client_link *link)
     link->avoid_until_ms = now_ms(link) + AVOID_LEARNER_MS;
 }
 
-/* The server wants no more calls here, and there are none. */
+/* Returns true if the server has sent GOAWAY and no calls remain. */
 static bool is_over(const struct client_link *link)
 {
     return link->draining && list_empty(&link->calls);
@@ -119,7 +119,7 @@ void client_link_on_goaway(struct client_link *link, const nghttp2_goaway *why)
 
 /* --- the connection ----------------------------------------------------------------------------------------------- */
 
-/* What comes first tells whether this is HTTP/2: the head of a SETTINGS frame, with its type in the fourth byte. */
+/* Returns true if the server does not speak HTTP/2. Its first frame must be SETTINGS; the type is the fourth byte. */
 static bool is_stranger(struct client_link *link, struct bytes in)
 {
     size_t room = sizeof link->first - link->first_len;
@@ -129,7 +129,7 @@ static bool is_stranger(struct client_link *link, struct bytes in)
     return link->first_len > 3 && link->first[3] != NGHTTP2_SETTINGS;
 }
 
-/* The certificate may have been reloaded for this handshake. */
+/* Returns true if an anonymous client's certificate has a common name. A reload may have changed the certificate. */
 static bool lends_identity(struct client_link *link)
 {
     if (link->client->options.anonymous && link->endpoint->tls) {
@@ -182,7 +182,7 @@ static size_t produce(struct connection *connection, uint8_t *out, size_t cap)
         return 0;
     }
     if (link->phase == LINK_READY && is_over(link)) {
-        set_timer(link, 0); /* when this is sent */
+        set_timer(link, 0); /* close the connection after this output is sent */
     }
     return (size_t)n;
 }
@@ -221,8 +221,8 @@ static void fail_with_diagnosis(struct client_link *link)
     client_link_failed(link, NET_FAILURE_OTHER, "error reading server preface: ", text, lasting);
 }
 
-/* It was connected, and no gRPC server has answered. Who hung up without a word may have waited for TLS, and is asked;
- * once, for it may also be a proxy whose server is just starting. */
+/* Handles a connection that closed before the server's SETTINGS. A server that closed it without sending anything may
+ * expect TLS, so it is probed. It is probed only once, because it may also be a proxy whose backend is starting. */
 static void not_greeted(struct client_link *link, const struct connection *connection)
 {
     if (link->identity_error != NULL) {
@@ -300,7 +300,7 @@ static void greet(struct client_link *link)
     }
 }
 
-/* A socket's certificate is for the name of its file. */
+/* For a Unix socket, the certificate must match the socket's file name. */
 static const char *name_to_verify(const struct client_endpoint *endpoint)
 {
     const char *slash = endpoint->port < 0 ? strrchr(endpoint->host, '/') : NULL;
@@ -364,7 +364,7 @@ void client_link_dial(struct client_link *link)
     link->phase = LINK_DIALING;
     link->timer.fire = on_timer;
     if (link->endpoint->forbidden) {
-        set_timer(link, 0); /* failures are reported in a later turn */
+        set_timer(link, 0); /* report the failure in a later event loop iteration */
         return;
     }
     link->dial.on_done = on_dialed;

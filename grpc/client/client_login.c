@@ -6,8 +6,8 @@
 #include "kv/rpc.pb-c.h"
 #include <stdlib.h>
 
-/* Other errors have the same status codes, so etcd's exact text is the only signal on the wire. A member that cannot
- * serve knows no token that the others have issued since. */
+/* Other errors have the same status codes, so etcd's exact text is the only signal on the wire. A refusal also counts,
+ * because a member that cannot serve does not know the tokens that others have issued meanwhile. */
 static bool refused(enum grpc_code code, const char *text)
 {
     (void)code;

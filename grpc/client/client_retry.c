@@ -61,7 +61,7 @@ static bool is_connecting(const struct client *c)
     return false;
 }
 
-/* The pause gives the other endpoints time to connect. Refusals do not count while one of them still may. */
+/* The pause gives the other endpoints time to connect. Refusals are not counted while one is still connecting. */
 static void retry_elsewhere(struct client_call *call)
 {
     struct loop *loop = call->client->loop;

@@ -26,7 +26,7 @@ void client_set_token(struct client *c, const char *token)
 
 void client_fail_token(struct client *c, enum grpc_code code, const char *text)
 {
-    struct list unnamed; /* who is told may begin another call */
+    struct list unnamed; /* a separate list, because on_end may start another call */
     c->fetching = false;
     list_init(&unnamed);
     list_splice(&unnamed, &c->unnamed);

@@ -56,7 +56,7 @@ static void read_messages(struct client_call *call, struct bytes in)
     }
 }
 
-/* RFC-less but common: what an HTTP status means when there is no grpc-status. */
+/* The conventional mapping from an HTTP status to a gRPC code, for a response without grpc-status. */
 static enum grpc_code code_of_http(unsigned status)
 {
     switch (status) {
@@ -153,7 +153,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
-/* The server has said all, and this side not yet: nobody will take it. */
+/* Resets a stream that the server has finished while the client is still sending, because the rest would be ignored. */
 static void end_unheard(nghttp2_session *session, const nghttp2_frame *frame)
 {
     bool last = frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA;
@@ -251,7 +251,7 @@ static ssize_t read_payload(nghttp2_session *session, int32_t id, uint8_t *buf, 
     struct client_call *call = call_of(session, id);
     (void)buf, (void)source;
     if (call == NULL) {
-        return NGHTTP2_ERR_DEFERRED; /* forgotten: its reset is under way */
+        return NGHTTP2_ERR_DEFERRED; /* client_wire_forget has queued a RST_STREAM */
     }
     uint8_t *payload = pump_payload(&link->pump, length);
     if (payload == NULL) {

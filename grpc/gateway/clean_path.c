@@ -1,14 +1,14 @@
 /* Normalizes request paths and redirects to the result. */
 #include "grpc/gateway/clean_path.h"
 
-/* The path without parts that mean nothing, into `out` (as large as the path and one byte); ".." takes the part before
- * it away. A '/' at the end stays. */
+/* Writes the path without empty and "." segments to `out`, which needs path.len + 1 bytes. ".." removes the segment
+ * before it. A trailing '/' stays. Returns the length. */
 static size_t clean(struct bytes path, char *out)
 {
     size_t n = 0, at = 0;
     bool folder = true;
     while (at < path.len) {
-        const uint8_t *part = path.data + at + 1; /* behind the '/' */
+        const uint8_t *part = path.data + at + 1; /* after the '/' */
         const uint8_t *slash = memchr(part, '/', path.len - at - 1);
         size_t len = slash != NULL ? (size_t)(slash - part) : path.len - at - 1;
         folder = len == 0; /* Go keeps a '/' at the end, but not one that "." or ".." would leave */
@@ -28,7 +28,7 @@ static size_t clean(struct bytes path, char *out)
     return n;
 }
 
-/* May it stand in a header as it is? Other paths name no page in any case. */
+/* Returns true if the path needs no escaping in a Location header. No endpoint has a path that does. */
 static bool plain(const char *path, size_t len)
 {
     for (size_t i = 0; i < len; i++) {
@@ -73,7 +73,7 @@ bool clean_path_redirect(struct http1_request *request)
 {
     struct bytes path = request->path;
     bool escaped =
-        memchr(request->target.data, '%', request->target.len) != NULL; /* Go looks at the path as it was sent */
+        memchr(request->target.data, '%', request->target.len) != NULL; /* Go cleans the path before unescaping */
     if (path.len == 0 || path.data[0] != '/' || escaped) {
         return false;
     }

@@ -5,9 +5,9 @@
 
 #include "base/net/http/http1.h"
 
-/* True: the path has empty, "." or ".." parts, and the request was answered with the path without them. */
+/* If the path has empty, "." or ".." segments, redirects to the normalized path and returns true. */
 bool clean_path_redirect(struct http1_request *request);
-/* Sends the caller on to this path, with the query of the request. */
+/* Redirects the client to this path, keeping the request's query string. */
 void clean_path_send(struct http1_request *request, const char *path);
 
 #endif

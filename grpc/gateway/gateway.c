@@ -107,8 +107,8 @@ static void start_socket(struct gateway *gateway, struct http1_request *request,
     }
 }
 
-/* The name in a certificate never becomes the user here, because a browser presents its certificate for any page's
- * request. A caller who has nothing else is told so. A password or a token decides, as it does over gRPC. */
+/* The gateway never takes the user from a certificate, because a browser presents its certificate for any site's
+ * requests. A client with only a certificate gets an error. A password or token takes precedence, as over gRPC. */
 static bool relies_on_certificate(const struct gateway *gateway, const struct http1_request *request, struct bytes path)
 {
     return request->common_name.len > 0 && gateway->by_certificate != NULL && gateway->by_certificate(gateway->owner) &&

@@ -19,27 +19,27 @@
 
 #define METADATA_PREFIX "grpc-metadata-"
 
-/* A call whose other side is an HTTP/1 request. */
+/* A call that arrived as an HTTP/1 request. */
 struct gateway_call {
-    struct call call; /* first */
+    struct call call; /* must be the first field */
     struct http1_request *request;
-    /* Copies, because the request's headers are gone with the response and the call is observed after that. */
+    /* Copies of the headers. The originals are freed with the response, before the call is observed. */
     struct http1_header *metadata;
     size_t metadata_count;
     struct bytes authorization;
     struct loop_timer deadline;
     struct gateway *gateway;
-    struct gateway_stream *stream; /* of a large answer */
-    struct call_source source;     /* of one that is there as a whole */
+    struct gateway_stream *stream; /* sends a large response */
+    struct call_source source;     /* reads a large response that is already fully encoded */
     struct bytes source_rest;
-    struct long_request *decoded;     /* of a method that takes one request */
-    struct gateway_requests requests; /* of a method that takes many */
-    struct frame_reader frames;       /* of what it sends */
-    enum grpc_code code;              /* what it ended with */
+    struct long_request *decoded;     /* the request of a method that takes one */
+    struct gateway_requests requests; /* the requests of a client-streaming method */
+    struct frame_reader frames;       /* splits the output of call_send_framed into messages */
+    enum grpc_code code;              /* the final status */
     const char *text;
     struct gateway_client *client; /* NULL = not counted */
     size_t sent_bytes;             /* in protobuf encoding, as for gRPC */
-    bool begun;                    /* the first of many messages is out */
+    bool begun;                    /* the body of a streamed response has started */
     bool ended;
 };
 
@@ -77,7 +77,7 @@ static void count_sent(struct call *call, size_t messages, size_t bytes)
     call_count_sent(call, messages, bytes);
 }
 
-/* Memory that a large response took. */
+/* The arena of a large response, which a worker thread frees. */
 struct spent {
     struct loop_work work;
     struct arena arena;
@@ -112,7 +112,7 @@ static void free_arena(struct gateway *gateway, struct loop *loop, struct arena 
     loop_work_start(loop, &spent->work);
 }
 
-/* Frees the call; the request lives on in HTTP/1's hands. */
+/* Counts and frees the call. The HTTP/1 server still owns the HTTP request. */
 static void done(struct gateway_call *gateway)
 {
     struct loop *loop = gateway->request->loop;
@@ -181,7 +181,7 @@ static void end_whole(struct call_source *source)
 
 static void reply_encoded(struct call *call, struct bytes encoded, bool copied)
 {
-    if (encoded.len > LONG_ANSWER_BYTES) { /* printed a slice a turn */
+    if (encoded.len > LONG_ANSWER_BYTES) { /* convert to JSON one slice per event loop iteration */
         struct gateway_call *gateway = container_of(call, struct gateway_call, call);
         gateway->source = (struct call_source){.read = read_whole, .end = end_whole};
         gateway->source_rest = copied ? arena_copy(&call->arena, encoded) : encoded;
@@ -199,7 +199,7 @@ static void source_ready(struct call *call)
     gateway_stream_ready(container_of(call, struct gateway_call, call)->stream);
 }
 
-/* The status of a call that ends with one. */
+/* Sends the final status: as the last line of a stream, or as the error response of a unary call. */
 static void respond_status(struct gateway_call *gateway, enum grpc_code code, const char *text)
 {
     if (gateway->call.route->kind != CALL_UNARY) {
@@ -218,7 +218,7 @@ static void finish(struct call *call, enum grpc_code code, const char *text)
     done(gateway);
 }
 
-/* --- of many messages --------------------------------------------------------------------------------------------- */
+/* --- streaming methods -------------------------------------------------------------------------------------------- */
 
 static void begin(struct call *call)
 {
@@ -301,8 +301,8 @@ struct bytes gateway_call_token(const struct http1_request *request)
     return token.data != NULL && printable(token) ? token : authorization(request);
 }
 
-/* Only Authorization and Grpc-Metadata-* pass (grpc.md), and of those what gRPC allows as a value. By
- * grpcgateway-accept services know where a call comes from. */
+/* Only Authorization and Grpc-Metadata-* headers become metadata (grpc.md), the latter only with values that gRPC
+ * allows. Services recognize a gateway call by its grpcgateway-accept metadata. */
 static struct bytes metadata(const struct call *call, struct bytes name)
 {
     const struct gateway_call *gateway = container_of(call, const struct gateway_call, call);
@@ -349,7 +349,7 @@ static const struct call_ops gateway_ops = {
     .writable = is_writable,
 };
 
-/* The call ends without its service. */
+/* Ends the call from the transport's side, and notifies the service through on_cancel. */
 static void cancel(struct gateway_call *gateway, int reason)
 {
     end(&gateway->call);
@@ -367,7 +367,7 @@ static void aborted(struct http1_request *request)
     done(gateway);
 }
 
-/* A websocket has said something. */
+/* Handles data received on a WebSocket. */
 static void said(struct http1_request *request, struct bytes data)
 {
     struct gateway_call *gateway = request->state;
@@ -440,7 +440,7 @@ static struct gateway_call *new_call(struct gateway *gateway, struct http1_reque
     return owner;
 }
 
-/* False: the call has ended with this error, or that of who looks at every call. */
+/* Runs the interceptor and starts the deadline. Returns false if the interceptor or `error` failed the call. */
 static bool may_begin(struct gateway_call *owner, int error)
 {
     const struct gateway *gateway = owner->gateway;

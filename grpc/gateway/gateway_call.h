@@ -1,4 +1,4 @@
-/* A call whose transport is an HTTP/1 request or a WebSocket. It ends the request and frees itself. */
+/* A call whose transport is an HTTP/1 request or a WebSocket. The call completes the HTTP request and frees itself. */
 #ifndef GRPC_GATEWAY_GATEWAY_CALL_H
 #define GRPC_GATEWAY_GATEWAY_CALL_H
 

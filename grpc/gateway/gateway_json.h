@@ -4,12 +4,12 @@
 
 #include "grpc/long_request.h"
 
-/* Is the text short enough, and are its values few enough, to read it on the event loop? */
+/* Returns true if the text is short enough, and has few enough values, to be parsed on the event loop. */
 bool gateway_json_is_small(struct bytes text);
-/* For a small text: fills request->encoded, or `code` and `reason`. Returns the bytes up to the end of the first
- * value; 0 if there is only white space. Call long_request_begin next. */
+/* Parses a small text into request->encoded, or sets `code` and `reason`. Returns the number of bytes up to the end of
+ * the first value, or 0 if there is only white space. Call long_request_begin next. */
 size_t gateway_json_read(struct long_request *request, struct bytes text);
-/* For long_request.convert: the same for `input`. Only a streamed request keeps its input. */
+/* Like gateway_json_read on `input`, for long_request.convert. Frees `input` unless the request is streamed. */
 void gateway_json_convert(struct long_request *request);
 
 #endif

@@ -6,7 +6,7 @@
 #include "grpc/gateway/gateway_socket.h"
 #include "grpc/gateway/json.h"
 
-/* With its newline, which a websocket has no use for. */
+/* `line` ends with a newline, which is dropped on a WebSocket. */
 static void put_line(struct http1_request *request, const struct buffer *line)
 {
     if (http1_upgraded(request)) {

@@ -6,13 +6,13 @@
 #include "base/net/http/http1.h"
 #include "grpc/call.h"
 
-/* Begins the body. Before the first of the others. */
+/* Starts the response body. Call it before the first gateway_messages_write. */
 void gateway_messages_begin(struct http1_request *request);
-/* A message of this type, its parts one after another. */
+/* Writes one message of this type, given as the parts of its protobuf encoding. */
 void gateway_messages_write(struct http1_request *request, const ProtobufCMessageDescriptor *type,
                             const struct call_part *parts, size_t count);
-/* The last line, if the code is not GRPC_OK. begun: the body has begun; else it is the whole answer, with this
- * status. */
+/* Ends the response, with an error line unless code is GRPC_OK. If the body has not begun, that line is the whole
+ * response, with HTTP status `status`. */
 void gateway_messages_end(struct http1_request *request, bool begun, int status, enum grpc_code code, const char *text);
 
 #endif

@@ -8,7 +8,7 @@
 /* A WebSocket message has no announced length, and may be copied once. */
 #define MESSAGE_CLAIM_BYTES (2 * WEBSOCKET_MESSAGE_BYTES)
 
-/* Timers that are already due come first, however many requests there are. */
+/* Delivers the next request from a timer, so that timers that are already due run first, however many requests wait. */
 static void schedule(struct gateway_requests *requests)
 {
     struct loop *loop = requests->request->loop;
@@ -65,10 +65,10 @@ static void pause_socket(struct gateway_requests *requests)
     }
 }
 
-/* All complete messages are delivered. Reading may end the call, so it comes last. */
+/* Called once all complete messages are delivered. Resuming the read may end the call, so that is the last step. */
 static void read_socket(struct gateway_requests *requests)
 {
-    if (requests->text.len > 0) { /* the next message takes its own turn in line */
+    if (requests->text.len > 0) { /* the next message must queue for memory again */
         claim_release(&requests->claim);
     }
     buffer_free(&requests->text);
@@ -101,7 +101,7 @@ static void revoked(struct long_request *decoded)
     requests->exhausted(requests->call, REQUEST_MEMORY_TEXT);
 }
 
-/* Does the first value end within the size of a small request? */
+/* Returns true if the first JSON value ends within SMALL_REQUEST_BYTES. */
 static bool begins_small(struct bytes text, struct arena *arena)
 {
     const char *reason;
@@ -111,7 +111,7 @@ static bool begins_small(struct bytes text, struct arena *arena)
             length < SMALL_REQUEST_BYTES);
 }
 
-/* False: a worker thread will decode it. */
+/* Starts to decode the next request. Returns false if a worker thread will do it. */
 static bool decode_next(struct gateway_requests *requests)
 {
     struct long_request *decoded = requests->decoded = server_long_request(requests->gateway->server);
@@ -138,7 +138,7 @@ static bool decode_next(struct gateway_requests *requests)
 
 /* --- delivering --------------------------------------------------------------------------------------------------- */
 
-/* Skips a limited amount of white space. False: the next call must skip more. */
+/* Skips a limited amount of white space. Returns false if more may remain. */
 static bool skip_space(struct gateway_requests *requests)
 {
     struct bytes rest = unread(requests);
@@ -150,7 +150,7 @@ static bool skip_space(struct gateway_requests *requests)
     return n < SMALL_REQUEST_BYTES;
 }
 
-/* The service may end the call, so it is told last. */
+/* Ends the request stream. on_half_close comes last, because the service may end the call in it. */
 static void end_requests(struct gateway_requests *requests)
 {
     struct call *call = requests->call;
@@ -220,7 +220,8 @@ void gateway_requests_begin(struct gateway_requests *requests)
     }
 }
 
-/* A large message is usually the only one that waits, so it needs no copy. */
+/* Takes over the message's buffer if nothing else waits. That is the usual case for a large message, and saves a
+ * copy. */
 static void add_message(struct gateway_requests *requests)
 {
     struct buffer message = websocket_take_message(&requests->frames);
@@ -245,7 +246,7 @@ bool gateway_requests_feed(struct gateway_requests *requests, struct bytes data)
             return false;
         }
         if (frame == WEBSOCKET_PING) {
-            if (http1_writable(requests->request)) { /* who reads nothing misses none */
+            if (http1_writable(requests->request)) { /* send no pongs to a client that does not read */
                 gateway_socket_write(requests->request, WEBSOCKET_PONG, content);
             }
         } else if (!requests->over) {
@@ -255,11 +256,11 @@ bool gateway_requests_feed(struct gateway_requests *requests, struct bytes data)
     size_t incomplete = websocket_incomplete(&requests->frames);
     if (requests->text.len > before) {
         claim_keep(&requests->claim, requests->text.len + incomplete);
-    } else if (incomplete > requests->incomplete) { /* pings are no progress */
+    } else if (incomplete > requests->incomplete) { /* pings do not count as progress */
         claim_progress(&requests->claim, incomplete - requests->incomplete);
     }
     requests->incomplete = incomplete;
-    if (requests->over) { /* nobody wants another message, so none gets memory */
+    if (requests->over) { /* further messages are discarded, so a large one closes the connection */
         return incomplete <= SMALL_REQUEST_BYTES;
     }
     count_memory(requests);

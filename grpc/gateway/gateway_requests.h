@@ -10,7 +10,7 @@
 #include "grpc/long_request.h"
 
 struct gateway_requests {
-    /* in */
+    /* set by the caller */
     const struct gateway *gateway;
     struct call *call;
     struct http1_request *request;
@@ -23,18 +23,18 @@ struct gateway_requests {
     struct long_request *decoded; /* the next request, from the start of its decoding until it is delivered */
     struct websocket frames;
     size_t incomplete;            /* bytes of the WebSocket's next message */
-    struct memory_claim claim;    /* for a WebSocket message that is not small */
-    struct memory_claim buffered; /* for smaller ones */
+    struct memory_claim claim;    /* for a WebSocket message above SMALL_REQUEST_BYTES */
+    struct memory_claim buffered; /* for buffered bytes that `claim` does not cover */
     bool paused;                  /* the WebSocket is not being read */
     bool held;
-    bool over; /* the service knows that nothing more comes */
+    bool over; /* no more requests will be delivered */
 };
 
-/* The struct is zeroed, with `in` filled. A WebSocket passes on what it receives with gateway_requests_feed. */
+/* The caller must zero the struct and set its public fields. For a WebSocket, it then calls gateway_requests_feed. */
 void gateway_requests_begin(struct gateway_requests *requests);
-/* False: the client ends it. */
+/* Passes on data received on the WebSocket. Returns false if the connection must be closed. */
 bool gateway_requests_feed(struct gateway_requests *requests, struct bytes data);
 void gateway_requests_hold(struct gateway_requests *requests, bool held); /* call_hold, call_resume */
-void gateway_requests_stop(struct gateway_requests *requests);            /* the call is over */
+void gateway_requests_stop(struct gateway_requests *requests);            /* call it when the call has ended */
 
 #endif

@@ -11,10 +11,10 @@ struct gateway_route {
     const ProtobufCMessageDescriptor *request;
 };
 
-/* NULL: none has this path. */
+/* Returns NULL if no route has this path. */
 const struct gateway_route *gateway_find(struct bytes path);
 
-/* The HTTP status that stands for a gRPC code. */
+/* The HTTP status that corresponds to a gRPC code. */
 int gateway_status(enum grpc_code code);
 
 #endif

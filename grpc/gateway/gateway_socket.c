@@ -49,7 +49,7 @@ static bool from_own_host(const struct http1_request *request)
            strncasecmp((const char *)page.data, (const char *)host.data, host.len) == 0;
 }
 
-/* Takes the next "name=value" off a Cookie header. */
+/* Removes the next "name=value" from a Cookie header and returns it. */
 static struct bytes next_cookie(struct bytes *rest)
 {
     while (rest->len > 0 && rest->data[0] == ' ') {

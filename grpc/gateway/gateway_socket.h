@@ -6,11 +6,12 @@
 #include "base/net/http/http1.h"
 #include "base/net/http/websocket.h"
 
-/* Does this request ask for one? */
+/* Returns true if the request asks for an upgrade to WebSocket. */
 bool gateway_socket_requested(const struct http1_request *request);
-/* Begins it. False: the request is not as it must be, and was refused. */
+/* Completes the handshake. If the request is invalid, responds with an error and returns false. */
 bool gateway_socket_accept(struct http1_request *request);
-/* Browsers can't set headers, so that a token comes as a subprotocol: "Bearer, TOKEN". data NULL = none. */
+/* The token from the subprotocol "Bearer, TOKEN", which browsers use because they cannot set headers. data NULL =
+ * none. */
 struct bytes gateway_socket_token(const struct http1_request *request);
 /* The token in the cookie "token", as etcd takes it for a WebSocket. data is NULL if there is none, or if a page of
  * another host opened the socket: a browser attaches the cookie whichever page asks. */

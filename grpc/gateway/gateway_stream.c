@@ -9,14 +9,14 @@
 #include <stdlib.h>
 
 #define SLICE_BYTES ((size_t)32 * 1024)
-/* A reader that takes nothing for so long holds no revision any more (architecture.md "pin"). */
+/* A response is aborted if the client reads nothing for this long, to release its pin (architecture.md, "pin"). */
 #define STALL_MS 30000
-#define READ_BYTES ((size_t)16 * 1024) /* call.h: what source->read may be asked for */
+#define READ_BYTES ((size_t)16 * 1024) /* the largest cap that source->read accepts (call.h) */
 
-/* The response, or a field that was entered. */
+/* One level of nesting: the response itself, or a large field that is being printed piece by piece. */
 struct level {
     const ProtobufCMessageDescriptor *type; /* NULL: a bytes field */
-    uint64_t left;                          /* its bytes that are not printed or entered yet */
+    uint64_t left;                          /* encoded bytes of this level that are not processed yet */
     unsigned open_list;                     /* number of the repeated field whose ']' is not written yet; 0 = none */
     bool begun;
 };
@@ -29,7 +29,7 @@ struct gateway_stream {
     struct loop_timer stall;
     uint64_t left;         /* bytes that are still to come from the source */
     struct buffer encoded; /* fields that are not complete yet */
-    struct level level;    /* the innermost */
+    struct level level;    /* the innermost level */
     struct buffer outer;   /* a stack of the levels around it */
     void (*on_end)(void *owner);
     void *owner;
@@ -79,15 +79,15 @@ void gateway_stream_ready(struct gateway_stream *s)
     go_on(s);
 }
 
-/* --- cutting the encoding into fields ----------------------------------------------------------------------------- */
+/* --- splitting the encoding into fields --------------------------------------------------------------------------- */
 
 struct field {
     unsigned number;
-    size_t start_len;     /* of its tag and its length, or of all of a varint field */
-    uint64_t content_len; /* what follows */
+    size_t start_len;     /* size of the tag and length, or of a whole varint field */
+    uint64_t content_len; /* size of the content that follows */
 };
 
-/* False if the start of the first field of `in` is not complete. Our responses have varints and lengths only. */
+/* Parses the start of the first field, or returns false if it is incomplete. Handles only wire types 0 and 2. */
 static bool field_start(struct bytes in, struct field *field)
 {
     uint64_t tag, value;
@@ -99,7 +99,7 @@ static bool field_start(struct bytes in, struct field *field)
     return m > 0;
 }
 
-/* All complete fields at the front: their bytes, and the numbers of the first and the last one. */
+/* Returns the total size of the complete fields at the front of `in`, and the numbers of the first and the last one. */
 static size_t complete(struct bytes in, unsigned *first, unsigned *last)
 {
     size_t n = 0;
@@ -119,7 +119,7 @@ static void put_text(struct buffer *out, const char *text)
     buffer_append(out, text, strlen(text));
 }
 
-/* Writes what precedes the fields from `first` to `last`. True: `first` continues the open list, so its name is there. */
+/* Writes the punctuation before fields `first` to `last`. Returns true if `first` continues the open JSON array. */
 static bool separate(struct level *level, unsigned first, unsigned last, struct buffer *out)
 {
     const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(level->type, last);
@@ -130,8 +130,8 @@ static bool separate(struct level *level, unsigned first, unsigned last, struct 
     return continues;
 }
 
-/* `text` is a whole object of some of the fields. Its braces go; a list that the last piece left open is continued or
- * closed; a list at its end is left open. */
+/* Appends `text`, a JSON object with some of the level's fields, without its braces. An array that the previous piece
+ * left open is continued or closed. An array at the end of `text` is left open. */
 static void join(struct level *level, struct bytes text, unsigned first, unsigned last, struct buffer *out)
 {
     struct bytes inner = bytes_of(text.data + 1, text.len - 2);
@@ -142,8 +142,8 @@ static void join(struct level *level, struct bytes text, unsigned first, unsigne
     buffer_append(out, inner.data, inner.len - (level->open_list != 0 ? 1 : 0));
 }
 
-/* The next three print from the front of `in`, and return how many bytes they took: 0 = more are needed, negative = it
- * is no message. */
+/* The next three functions print from the front of `in`. They return the number of bytes consumed, 0 if they need more
+ * input, or -1 if the input is malformed. */
 
 static ssize_t print_fields(struct level *level, struct bytes in, struct buffer *out)
 {
@@ -220,7 +220,7 @@ static void leave_finished_fields(struct gateway_stream *s, struct buffer *out)
     }
 }
 
-/* False: what came from the source is no message. */
+/* Converts the buffered input to JSON and sends it. Returns false if the input is malformed. */
 static bool transcode(struct gateway_stream *s)
 {
     struct buffer out = {0};
@@ -245,7 +245,7 @@ static bool transcode(struct gateway_stream *s)
     return n >= 0 && (s->left > 0 || s->encoded.len == 0);
 }
 
-/* Negative: the source failed. 0: it has nothing now, or there is no more. */
+/* Reads one slice from the source. Returns the byte count (0 if none is available now), or the source's error. */
 static ssize_t read_slice(struct gateway_stream *s)
 {
     size_t from = s->encoded.len;
@@ -276,7 +276,7 @@ static void run(struct loop_flush *flush)
 {
     struct gateway_stream *s = container_of(flush, struct gateway_stream, slice);
     if (!http1_writable(s->request)) {
-        return; /* on_writable comes */
+        return; /* on_writable resumes the stream */
     }
     ssize_t n = read_slice(s);
     if (n < 0 || !transcode(s)) {
@@ -287,7 +287,7 @@ static void run(struct loop_flush *flush)
         loop_timer_set(s->loop, &s->stall, loop_now_ms(s->loop) + STALL_MS);
         if (n > 0) {
             go_on(s);
-        } /* else gateway_stream_ready comes */
+        } /* otherwise gateway_stream_ready resumes the stream */
     }
 }
 

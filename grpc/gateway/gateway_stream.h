@@ -9,14 +9,14 @@
 
 struct gateway_stream;
 
-/* Answers the request with the message of `length` encoded bytes that come from `source`, as a chunked body. Ends the
- * source exactly once. A source that fails cuts the body off. */
+/* Responds with a chunked JSON body, converted from the `length` encoded bytes that `source` supplies. Calls
+ * source->end exactly once. If the source fails, the body is truncated. */
 struct gateway_stream *gateway_stream_begin(struct http1_request *request, const ProtobufCMessageDescriptor *type,
                                             uint64_t length, struct call_source *source, void (*on_end)(void *owner),
                                             void *owner);
-/* The source has something again. */
+/* Call it when the source has data again. */
 void gateway_stream_ready(struct gateway_stream *stream);
-/* The body is cut off here (a deadline); on_end comes. */
+/* Aborts the response, for example at a deadline, and calls on_end. */
 void gateway_stream_cut(struct gateway_stream *stream);
 
 #endif

@@ -22,7 +22,7 @@ bool gateway_timeout(struct http1_request *request, uint64_t *timeout_ms)
         return false;
     }
     double ms = (double)count * unit_ms[unit - units];
-    if (count != 0) { /* 0 is none */
+    if (count != 0) { /* a count of 0 means no timeout */
         *timeout_ms = ms < 1 ? 0 : ms > 9e15 ? UINT64_MAX : (uint64_t)ms;
     }
     return true;

@@ -4,7 +4,7 @@
 
 #include "base/net/http/http1.h"
 
-/* False: it is none. *timeout_ms is UINT64_MAX without one, 0 when it is over already. */
+/* Returns false if the header is invalid. *timeout_ms is UINT64_MAX if there is no timeout, and 0 if it has expired. */
 bool gateway_timeout(struct http1_request *request, uint64_t *timeout_ms);
 
 #endif

@@ -9,14 +9,14 @@
 /* Nested messages. The default --max-txn-ops allows 128 nested transactions, which take two levels each. */
 #define JSON_MAX_DEPTH 300
 
-/* Appends the message that the first JSON value in `body` describes to out, in protobuf encoding; what follows that
- * value is not looked at, as etcd's gateway does it. Accepted: field names as in the .proto or in lowerCamelCase,
- * integers as numbers or strings, bytes as base64 of either alphabet, enums by name or number, null for "not set";
- * unknown fields and enum names are ignored; empty text is an empty message. Refused: a field that comes twice, two of
- * a oneof. Returns 0, or ERR_INVALID with *reason, etcd's text, in the arena. type NULL: only the syntax is checked. */
+/* Converts the first JSON value in `body` to protobuf and appends it to out. Like etcd's gateway, it ignores the rest.
+ * Accepts field names as in the .proto or in lowerCamelCase, integers as numbers or strings, bytes in either base64
+ * alphabet, enums by name or number, and null for "not set". Ignores unknown fields and enum names. Empty text is an
+ * empty message. Rejects a duplicate field, and two fields of one oneof. Returns 0, or ERR_INVALID with etcd's text in
+ * *reason (in the arena). If type is NULL, only the syntax is checked. */
 int json_parse_message(const ProtobufCMessageDescriptor *type, struct bytes body, struct buffer *out,
                        struct arena *arena, const char **reason);
-/* The same for a sequence of values. *length: the bytes up to the end of the first; 0 if there is only white space. */
+/* Like json_parse_message, and sets *length to the end of the first value, or to 0 if there is only white space. */
 int json_parse_first(const ProtobufCMessageDescriptor *type, struct bytes body, struct buffer *out, size_t *length,
                      struct arena *arena, const char **reason);
 

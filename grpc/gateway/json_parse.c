@@ -10,21 +10,21 @@
 #include "base/text/json_value.h"
 #include "grpc/text.h"
 
-#define PROTO "proto:\xc2\xa0" /* with the no-break space of the official program */
+#define PROTO "proto:\xc2\xa0" /* ends with a no-break space, as in the official etcd binary */
 #define SHOWN_BYTES 1024
 
 struct parser {
     const uint8_t *text, *at, *end;
     struct buffer *out;
-    struct buffer scratch; /* a string without its escapes */
+    struct buffer scratch; /* the current string, unescaped */
     struct arena *arena;
     unsigned depth;
     const char *reason;
 };
 
-/* --- what is wrong ------------------------------------------------------------------------------------------------ */
+/* --- errors ------------------------------------------------------------------------------------------------------- */
 
-/* "line 1:8": columns are bytes, from 1. */
+/* Formats a position as "line 1:8". Columns count bytes, starting at 1. */
 static const char *position(const struct parser *p, const uint8_t *at)
 {
     size_t line = 1, column = 1;
@@ -35,11 +35,11 @@ static const char *position(const struct parser *p, const uint8_t *at)
     return arena_printf(p->arena, "line %zu:%zu", line, column);
 }
 
-/* How much of a token an error quotes. A token may have megabytes. */
+/* The number of a token's bytes that an error message quotes. A token may be megabytes long. */
 static int shown(struct bytes token)
 {
     size_t len = token.len < SHOWN_BYTES ? token.len : SHOWN_BYTES;
-    while (len < token.len && len > 0 && (token.data[len] & 0xc0) == 0x80) { /* not inside a character */
+    while (len < token.len && len > 0 && (token.data[len] & 0xc0) == 0x80) { /* do not cut a UTF-8 character */
         len--;
     }
     return (int)len;
@@ -92,7 +92,7 @@ static bool unexpected(struct parser *p, struct bytes token)
                                 shown(token), (const char *)token.data));
 }
 
-/* Resolves a string token into scratch; *out is a view of it until the next string. */
+/* Unescapes a string token into p->scratch. *out is valid until the next call. */
 static bool string(struct parser *p, struct bytes token, struct bytes *out)
 {
     struct bytes escape = {0};
@@ -114,7 +114,7 @@ static bool string(struct parser *p, struct bytes token, struct bytes *out)
     return fail(p, PROTO "unexpected EOF");
 }
 
-/* A value that nobody asked for: only its strings are looked at. */
+/* Skips the value of an unknown field. Only its strings are validated. */
 static bool skip_value(struct parser *p)
 {
     unsigned depth = 0;
@@ -148,7 +148,7 @@ static char raised(char c, bool raise)
     return raise && c >= 'a' && c <= 'z' ? (char)(c - 'a' + 'A') : c;
 }
 
-/* json_name of a .proto name: an underscore goes and raises the next letter. */
+/* Converts a .proto field name to lowerCamelCase: drops each underscore and capitalizes the next letter. */
 static const char *json_name(const char *proto, struct arena *arena)
 {
     char *name = arena_alloc(arena, strlen(proto) + 1), *to = name;
@@ -193,7 +193,8 @@ static bool invalid(struct parser *p, const ProtobufCFieldDescriptor *field, str
                                 (const char *)token.data));
 }
 
-/* Left out when it is the default, except in lists and oneofs, where being there says something. */
+/* Returns true if the value must be encoded. Defaults are omitted, except in lists and oneofs, where presence
+ * matters. */
 static bool written(const ProtobufCFieldDescriptor *field, bool is_default)
 {
     return !is_default || field->label == PROTOBUF_C_LABEL_REPEATED || (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF);
@@ -207,13 +208,13 @@ static void put_number(struct parser *p, const ProtobufCFieldDescriptor *field, 
     }
 }
 
-/* Does white space follow what is in the quotes? protojson refuses that, though it takes other rests of a string. */
+/* protojson rejects a quoted number that ends in white space, although it ignores other trailing characters. */
 static bool ends_in_space(struct bytes text)
 {
     return text.len > 0 && strchr(" \t\n\v\f\r", text.data[text.len - 1]) != NULL && text.data[text.len - 1] != 0;
 }
 
-/* Numbers may come quoted. */
+/* Integers may be quoted. */
 static bool integer(struct parser *p, const ProtobufCFieldDescriptor *field, struct bytes token, bool is_signed,
                     unsigned bits)
 {
@@ -229,7 +230,7 @@ static bool integer(struct parser *p, const ProtobufCFieldDescriptor *field, str
     return true;
 }
 
-/* By name or number; a name that the enum does not have counts as not given. */
+/* Parses an enum by name or number. An unknown name leaves the field unset. */
 static bool enumeration(struct parser *p, const ProtobufCFieldDescriptor *field, struct bytes token)
 {
     struct bytes name;
@@ -280,7 +281,7 @@ static bool text(struct parser *p, const ProtobufCFieldDescriptor *field, struct
 
 static bool object(struct parser *p, const ProtobufCMessageDescriptor *type);
 
-/* The length is known only afterwards: the bytes are moved up to make room for it. */
+/* Encodes a nested message. Its length is known only afterwards, so the bytes are then shifted to insert the prefix. */
 static bool nested(struct parser *p, const ProtobufCFieldDescriptor *field)
 {
     put_tag(p, field, 2);
@@ -369,7 +370,7 @@ static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescript
     return NULL;
 }
 
-/* No message of the API has more than one oneof; protobuf-c does not keep their names. */
+/* protobuf-c does not keep the names of oneofs, so they are listed here. No message of the API has more than one. */
 static const char *oneof_name(const ProtobufCMessageDescriptor *type)
 {
     return strcmp(type->short_name, "Compare") == 0        ? "target_union"
@@ -383,7 +384,7 @@ struct seen {
     bool oneof;
 };
 
-/* False if it was there before. */
+/* Marks the field as seen. Fails if the field, or another field of its oneof, was seen before. */
 static bool first_time(struct parser *p, const ProtobufCMessageDescriptor *type, const ProtobufCFieldDescriptor *field,
                        struct bytes name, struct seen *seen)
 {
@@ -412,7 +413,7 @@ static bool member(struct parser *p, const ProtobufCMessageDescriptor *type, str
         return false;
     }
     const ProtobufCFieldDescriptor *field = find_field(type, name);
-    take(p); /* : */
+    take(p); /* the colon */
     if (field == NULL) {
         return skip_value(p);
     }

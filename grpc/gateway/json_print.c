@@ -82,7 +82,7 @@ static void print_value(const ProtobufCFieldDescriptor *field, const void *at, s
     }
 }
 
-/* Has the field a value that must be written? */
+/* Returns true if the field has a value that must be printed. */
 static bool is_set(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
 {
     if (field->label == PROTOBUF_C_LABEL_REPEATED) {

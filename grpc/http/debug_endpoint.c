@@ -9,7 +9,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* --auth-token is not among them: it names a kind of token, and files. */
+/* Returns true if the flag's value must be redacted. --auth-token is not secret: it names a token type and files. */
 static bool is_secret_flag(struct bytes flag)
 {
     static const char *const names[] = {"initial-cluster-token", "discovery-token", "discovery-user",
@@ -63,7 +63,7 @@ static void print_argument(struct buffer *out, const char *previous, const char 
     buffer_free(&shown);
 }
 
-/* Anyone can read this page, as in etcd. */
+/* Anyone can read this endpoint, as in etcd, so secrets are redacted. */
 static void print_command_line(struct buffer *out)
 {
     char arguments[16 * 1024];
@@ -83,7 +83,7 @@ static void print_command_line(struct buffer *out)
     buffer_printf(out, "]");
 }
 
-/* Go's runtime has thirty figures here. This is the one that any process has: bytes that are mapped. */
+/* Go's memstats has about thirty fields. Only Sys, the mapped bytes, applies to a C process. */
 static void print_memory(struct buffer *out)
 {
     uint64_t pages = 0;
@@ -97,7 +97,7 @@ static void print_memory(struct buffer *out)
     buffer_printf(out, "{\"Sys\":%" PRIu64 "}", pages * (uint64_t)sysconf(_SC_PAGESIZE));
 }
 
-/* A leader tells how far each member is. */
+/* On a leader, prints the replication progress of each member. */
 static void print_progress(struct core *core, struct buffer *out)
 {
     static const char *const states[] = {

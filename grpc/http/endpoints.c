@@ -14,7 +14,7 @@
 
 /* --- /version ----------------------------------------------------------------------------------------------------- */
 
-/* A leader raises the cluster version to the lowest `etcdserver` of all members, so peers are told the limit. */
+/* A leader raises the cluster version to the lowest `etcdserver` of all members, so peers get `limit` as the minor. */
 static void version(struct pages *pages, struct http1_request *request, unsigned limit)
 {
     const char *server =
@@ -29,7 +29,7 @@ static void version(struct pages *pages, struct http1_request *request, unsigned
                                     storage != NULL && storage[0] != '\0' ? storage : "unknown", real));
 }
 
-/* --- what holds for every path of the client port ----------------------------------------------------------------- */
+/* --- checks for every path of the client port --------------------------------------------------------------------- */
 
 static bool listed(const char *const *list, size_t count, struct bytes text)
 {
@@ -49,7 +49,7 @@ static bool is_same_origin(const struct http1_request *request, struct bytes ori
            bytes_equal(request->host, bytes_of(slash + 1, (size_t)(origin.data + origin.len - slash - 1)));
 }
 
-/* True if the request is answered: it was a preflight, or its origin is not allowed. */
+/* Sets the CORS headers. Returns true if it also responded, to a preflight or to an origin that is not allowed. */
 static bool cors(struct pages *pages, struct http1_request *request)
 {
     struct bytes origin = http1_header(request, "origin");
@@ -179,7 +179,7 @@ static bool serve(struct pages *pages, const struct access_page *page, struct ht
     return true;
 }
 
-/* False: the request was refused. */
+/* Checks the HTTP method and the caller. Returns false if it rejected the request. */
 static bool admit(const struct pages *pages, const struct access_page *page, struct http1_request *request)
 {
     return (page->method == NULL || http1_is_only(request, page->method)) &&

@@ -17,12 +17,12 @@ struct pages {
     struct core *core;
     struct services *services;
     enum access_port port;
-    bool has_api; /* whoever can connect to this port can also call the API on it */
+    bool has_api; /* any client that can connect to this port can also call the API on it */
     struct metrics_endpoint *metrics;
     struct status_page *status;
-    const char *const *cors; /* allowed origins; "*" = all. Client port */
+    const char *const *cors; /* allowed origins on the client port; "*" = all */
     size_t cors_count;
-    const char *const *hosts; /* allowed hosts; "*" or none = all. Client port */
+    const char *const *hosts; /* allowed hosts on the client port; "*" or none = all */
     size_t host_count;
     struct pages_delegate gateway, backup, repair, raft;
     struct pages_delegate raft_take; /* for requests whose bodies are streamed */

@@ -6,13 +6,13 @@
 #include "grpc/metrics/metrics_endpoint.h"
 #include <stdio.h>
 
-/* One page's question on its way: at most one linearizable read, shared by the checks that need it. */
+/* A health request in progress. It makes at most one linearizable read, which its checks share. */
 struct health {
     struct core_request barrier;
     struct core *core;
     struct http1_request *request;
     void (*answer)(struct health *health, int read_error);
-    unsigned checks; /* bits of enum check that are asked for */
+    unsigned checks; /* the requested checks, as bits of enum check */
     bool verbose;
 };
 
@@ -45,7 +45,7 @@ static void ask(struct health *health, bool linearizable)
     }
 }
 
-/* Whoever reaches a port may ask as often as it likes: one failure in five seconds is told, as often as probes ask. */
+/* Limits the log to one failure in 5 s, a typical probe interval, because any client can request checks at any rate. */
 static bool is_told(const struct http1_request *request)
 {
     static uint64_t quiet_until_ms;
@@ -57,9 +57,9 @@ static bool is_told(const struct http1_request *request)
     return true;
 }
 
-/* --- what came of them, for /metrics ------------------------------------------------------------------------------ */
+/* --- result counters for /metrics --------------------------------------------------------------------------------- */
 
-#define CHECK_COUNT 4 /* of enum check */
+#define CHECK_COUNT 4 /* number of values in enum check */
 
 static struct {
     uint64_t successes, failures; /* of /health */
@@ -164,7 +164,7 @@ static const struct {
 };
 _Static_assert(sizeof check_names / sizeof check_names[0] == CHECK_COUNT, "a row for each");
 
-/* NULL, or why the check fails. */
+/* Returns the reason why the check fails, or NULL if it passes. */
 static const char *check_failure(struct health *health, enum check check, int read_error)
 {
     const struct kv_member *self;
@@ -172,7 +172,7 @@ static const char *check_failure(struct health *health, enum check check, int re
     case DATA_CORRUPTION:
         return kv_alarm(core_kv(health->core), ETCDSERVERPB__ALARM_TYPE__CORRUPT) ? "alarm activated: CORRUPT" : NULL;
     case SERIALIZABLE_READ:
-        return NULL; /* this very turn could read */
+        return NULL; /* the event loop is running, so a local read would succeed */
     case LINEARIZABLE_READ:
         return core_disk_hangs(health->core)      ? "this member's disk is not responding"
                : core_files_missing(health->core) ? error_text(ERR_MEMBER_FILES_MISSING)
@@ -231,10 +231,10 @@ static void checks_get(struct health *health, unsigned checks)
     health->checks = checks;
     health->verbose = http1_query(health->request, "verbose", 0).data != NULL;
     health->answer = checks_answer;
-    ask(health, (checks & LINEARIZABLE_READ) != 0 && !core_disk_hangs(health->core)); /* the read would wait for it */
+    ask(health, (checks & LINEARIZABLE_READ) != 0 && !core_disk_hangs(health->core)); /* a read would hang too */
 }
 
-/* Checks have rows once somebody has asked for them. */
+/* A check appears in the metrics only after it has run once. */
 static void print_checks(struct buffer *out, bool totals)
 {
     static const char *const pages[] = {"livez", "readyz"};
@@ -278,7 +278,7 @@ void health_metrics_add(struct metrics_source *source, struct metrics_endpoint *
     metrics_endpoint_add(page, source);
 }
 
-/* The checks that a path asks for; 0 = it is /health. */
+/* Returns the checks that a path selects, or 0 for /health. */
 static unsigned checks_of(struct bytes path)
 {
     static const struct {

@@ -6,7 +6,7 @@
 #include "core/core.h"
 #include "grpc/metrics/metrics_endpoint.h"
 
-/* Checks that need a linearizable read answer in a later turn, within 5 s. */
+/* Checks that need a linearizable read respond in a later event loop iteration, within 5 s. */
 void health_endpoint(struct core *core, struct http1_request *request);
 
 /* Adds the results of the process's health checks to /metrics. `source` must outlive `page`. */

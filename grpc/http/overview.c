@@ -17,20 +17,20 @@
 #define TEXT_BYTES 4096
 #define REPAIR_SHOWN_S (7 * 86400)
 
-/* What is printed on. */
+/* The state of the text output. */
 struct paper {
     struct buffer *out;
     struct arena arena;
     bool color;
-    size_t width; /* of the window; 0 = unlimited */
+    size_t width; /* of the terminal window; 0 = unlimited */
     /* the table that is being filled */
     const char *const *headings;
     size_t columns, rows;
     const char *cells[ROWS][COLUMNS];
-    const char *states[ROWS]; /* a colored last cell; NULL = none */
+    const char *states[ROWS]; /* colored text for each row's last cell; NULL = none */
 };
 
-/* --- the sentence ------------------------------------------------------------------------------------------------- */
+/* --- the health summary ------------------------------------------------------------------------------------------- */
 
 struct diagnosis_member *overview_members(struct arena *arena, const Kedgepb__Overview *o)
 {
@@ -89,7 +89,7 @@ static void begin_table(struct paper *p, const char *const *headings, size_t col
     memset(p->states, 0, sizeof p->states);
 }
 
-/* The cells of a new row, to be filled; the last one is given again when there is no room. */
+/* Adds a row and returns its cells. If the table is full, the last row is reused. */
 static const char **row(struct paper *p)
 {
     const char **cells = p->cells[p->rows < ROWS ? p->rows++ : ROWS - 1];
@@ -172,7 +172,7 @@ void overview_sort_members(Kedgepb__Overview *o)
     qsort(o->members, o->n_members, sizeof *o->members, by_name);
 }
 
-/* --- what the cells say ------------------------------------------------------------------------------------------- */
+/* --- cell contents ------------------------------------------------------------------------------------------------ */
 
 static const char *quoted(struct paper *p, ProtobufCBinaryData key)
 {
@@ -464,7 +464,7 @@ static void print_watches(struct paper *p, const Kedgepb__Overview *o)
     end_table(p, "Watches of this member");
 }
 
-/* Of all members, the newest first. */
+/* Returns the newest remaining event of any member, or NULL. at[i] counts the events already taken from member i. */
 static const Kedgepb__Event *newest_event(const Kedgepb__Overview *o, size_t *at, const char **whose)
 {
     const Kedgepb__Event *newest = NULL;
@@ -499,7 +499,7 @@ static void print_events(struct paper *p, const Kedgepb__Overview *o)
     end_table(p, "Events");
 }
 
-/* --- all of it ---------------------------------------------------------------------------------------------------- */
+/* --- the whole report --------------------------------------------------------------------------------------------- */
 
 static void print_evidence(struct paper *p, const Kedgepb__Overview *o)
 {

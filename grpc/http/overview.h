@@ -9,12 +9,12 @@ struct arena;
 struct buffer;
 struct diagnosis_member;
 
-/* The members as core/health/diagnosis.h takes them. */
+/* Converts the overview's members to the input of core/health/diagnosis.h. */
 struct diagnosis_member *overview_members(struct arena *arena, const Kedgepb__Overview *overview);
 /* Fills in the summary, findings and notes from the members' health stats. The texts are allocated in the arena. */
 void overview_diagnose(Kedgepb__Overview *overview, struct arena *arena);
 
-/* By name, as people look for them. */
+/* Sorts the members by name. */
 void overview_sort_members(Kedgepb__Overview *overview);
 
 /* "leader", "follower", "learner", "no leader", "no answer", or "reachable" if nothing more is known. */
@@ -24,7 +24,7 @@ const char *overview_program(struct arena *arena, const Kedgepb__MemberOverview 
 
 /* The full report. Its first line is the summary. */
 void overview_text(const Kedgepb__Overview *overview, struct buffer *out);
-/* The same in color, if `color` is true. */
+/* Like overview_text, but in color if `color` is true. */
 void overview_report(const Kedgepb__Overview *overview, bool color, struct buffer *out);
 /* The findings and members for a window of this size. Findings are shortened to leave room for the members. Other
  * tables follow, and the caller clips them. */

@@ -81,7 +81,7 @@ void overview_findings(const Kedgepb__Overview *o, bool color, struct buffer *ou
     arena_free(&arena);
 }
 
-/* --- a window ------------------------------------------------------------------------------------------------------- */
+/* --- the report for a terminal window ----------------------------------------------------------------------------- */
 
 enum detail { WITH_NEXT_STEPS, WHOLE_SENTENCES, ONE_LINE_EACH };
 

@@ -36,7 +36,8 @@ static bool is_from_member(struct core *core, struct http1_request *request)
             return true;
         }
     }
-    /* A new member cannot tell until it has applied its own addition. Its status matters most if it never does. */
+    /* A new member does not know its peers until it applies its own addition, but its status is needed most if that
+     * stalls. */
     return kv_member(core_kv(core), core_member_id(core)) == NULL;
 }
 
@@ -93,7 +94,7 @@ struct promotion {
     struct http1_request *http;
 };
 
-/* The texts are the membership's own, not the RPC's (http.tsv). */
+/* The error texts are those of etcd's membership package, not those of the gRPC method (http.tsv). */
 static void promoted(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
@@ -123,7 +124,7 @@ static void promotion_aborted(struct http1_request *request)
     core_cancel(promotion->core, &promotion->request);
 }
 
-/* The member that passes a client's wish on shows the client's token. */
+/* Requires root. A member that forwards a client's promotion request includes the client's token. */
 static int may_promote(struct core *core, const struct http1_request *request)
 {
     struct auth *auth = kv_auth(core_kv(core));
@@ -133,7 +134,7 @@ static int may_promote(struct core *core, const struct http1_request *request)
     return error != 0 ? error : auth_root(auth, &who);
 }
 
-/* A member that does not lead asks the leader in its turn, as etcd does. */
+/* As in etcd, a member that is not the leader forwards the request to the leader. */
 void peer_promote(struct core *core, struct http1_request *request)
 {
     size_t prefix = strlen("/members/promote/");

@@ -8,13 +8,13 @@
 #include "base/net/http/http1.h"
 #include "core/core.h"
 
-#define PEER_LEASES_BODY_BYTES 65536 /* longest body of /leases…: 413 above it (limits.tsv) */
+#define PEER_LEASES_BODY_BYTES 65536 /* longer /leases… bodies get status 413 (limits.tsv) */
 
 void peer_endpoints_cluster_id(struct core *core,
-                               struct http1_request *request); /* adds X-Etcd-Cluster-Id to the answer */
-/* The X-Etcd-Cluster-Id of the request is this cluster's. absent: the result when it is not sent. */
+                               struct http1_request *request); /* adds X-Etcd-Cluster-Id to the response */
+/* Returns true if the request's X-Etcd-Cluster-Id is this cluster's ID. Returns `absent` if the header is missing. */
 bool peer_endpoints_same_cluster(struct core *core, const struct http1_request *request, bool absent);
-/* For CALLERS_MEMBERS. False: the request is not from a member of this cluster, and was refused. */
+/* Enforces CALLERS_MEMBERS. If the request is not from a member of this cluster, rejects it and returns false. */
 bool peer_endpoints_admit_member(struct core *core, struct http1_request *request);
 
 void peer_members(struct core *core, struct http1_request *request);
@@ -22,7 +22,7 @@ void peer_promote(struct core *core, struct http1_request *request);
 void peer_downgrade_enabled(struct core *core, struct http1_request *request);
 void peer_probing(struct http1_request *request);
 
-/* peer_lease.c: questions that a follower passes on to the leader */
+/* peer_lease.c: requests that a follower forwards to the leader */
 void peer_lease_renew(struct core *core, struct http1_request *request);
 void peer_lease_time_to_live(struct core *core, struct http1_request *request);
 

@@ -7,7 +7,7 @@
 #include "grpc/gateway/json.h"
 #include <stdlib.h>
 
-#define BODY_BYTES 4096 /* members send about 30, and the event loop parses them */
+#define BODY_BYTES 4096 /* small, because the event loop parses the body; members send about 30 bytes */
 
 struct hash_page {
     struct core_hash *hash;
@@ -19,7 +19,7 @@ static void answer(struct hash_page *page, const struct kv_hash_result *result)
 {
     struct http1_request *request = page->request;
     peer_endpoints_cluster_id(page->core, request);
-    /* Any other caller gets exactly what etcd sends. */
+    /* Only kedge members get kedge's extra fields. Other callers get exactly what etcd sends. */
     const bool from_kedge = bytes_equal(http1_header(request, "user-agent"), bytes_str("kedge"));
     http1_respond_text(request, 200, "application/json",
                        core_hash_response(from_kedge ? page->core : NULL, result, &request->arena));

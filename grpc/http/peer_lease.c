@@ -22,7 +22,7 @@ static void too_late(struct http1_request *request)
     http1_error(request, 408, "waiting for node to catch up its applied index has timed out");
 }
 
-/* The request's message; NULL: it was refused. */
+/* Decodes the request body. On failure, responds with an error and returns NULL. */
 static const ProtobufCMessage *read_body(struct http1_request *request, const ProtobufCMessageDescriptor *type)
 {
     if (!http1_method_is(request, "POST")) {
@@ -41,7 +41,7 @@ static const ProtobufCMessage *read_body(struct http1_request *request, const Pr
     return message;
 }
 
-/* --- keepalive: as one of this member's own clients would have it ------------------------------------------------- */
+/* --- keepalive: renews the lease as for a local client ------------------------------------------------------------ */
 
 struct renew_page {
     struct core_lease_call lease;
@@ -125,7 +125,7 @@ static void time_to_live(struct lease_page *page)
         http1_error(page->request, 500, error_text(ERR_NOT_PRIMARY));
         return;
     }
-    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT; /* the asker fills it */
+    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT; /* the follower fills it in */
     Etcdserverpb__LeaseTimeToLiveResponse response = ETCDSERVERPB__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
     Leasepb__LeaseInternalResponse wrapped = LEASEPB__LEASE_INTERNAL_RESPONSE__INIT;
     wrapped.leasetimetoliveresponse = &response;
@@ -139,7 +139,7 @@ static void time_to_live(struct lease_page *page)
     respond(page->request, &wrapped.base);
 }
 
-/* All is applied that was committed before. */
+/* Called once this member has applied everything that was committed before the request. */
 static void caught_up(struct core_request *barrier, int error, ProtobufCMessage *response)
 {
     (void)response;

@@ -21,7 +21,7 @@
 #define MOST_ROWS 20
 #define MOST_KEY_BYTES (ESCAPE_NAME + 1) /* one more, so that the text and HTML show that a key was cut */
 
-/* Another member that is asked. */
+/* A request for another member's health stats. */
 struct status_peer {
     struct status_page *page;
     struct core_peer_call call;
@@ -35,9 +35,9 @@ struct viewer {
     bool sees_names, can_log_in;
 };
 
-/* --- what this member knows of its clients ------------------------------------------------------------------------ */
+/* --- this member's clients ---------------------------------------------------------------------------------------- */
 
-/* JSON has keys in base64, which needs no escaping, but a bound. */
+/* Truncates a key. JSON shows keys in base64, so they need a length limit but no escaping. */
 static void shorten(ProtobufCBinaryData *key)
 {
     key->len = key->len < MOST_KEY_BYTES ? key->len : MOST_KEY_BYTES;
@@ -77,7 +77,7 @@ static void tell_stages(struct status_page *page)
     }
 }
 
-/* --- answering ---------------------------------------------------------------------------------------------------- */
+/* --- responding --------------------------------------------------------------------------------------------------- */
 
 static bool wants_html(struct http1_request *request, struct bytes format)
 {
@@ -86,7 +86,7 @@ static bool wants_html(struct http1_request *request, struct bytes format)
                                : accept.len > 0 && memmem(accept.data, accept.len, "text/html", 9) != NULL;
 }
 
-/* What is false is left out of such messages, and here it is what people look for. */
+/* json_print_message omits false fields, so "healthy" is printed explicitly: it is the field that users look for. */
 static void print_json(const Kedgepb__Overview *overview, struct buffer *out)
 {
     Kedgepb__Overview rest = *overview;
@@ -147,7 +147,7 @@ static void respond(const struct status_page *page, const struct viewer *viewer)
     }
 }
 
-/* All that was asked for is there. */
+/* Responds to the waiting requests, once all data has been gathered. */
 static void conclude(struct status_page *page)
 {
     page->gathering = false;
@@ -171,7 +171,7 @@ static void heard(struct core_peer_call *call)
 {
     struct status_peer *peer = call->owner;
     struct status_page *page = peer->page;
-    call->path = NULL; /* over */
+    call->path = NULL; /* marks the call as finished */
     if (call->error == 0 && call->status == 200) {
         struct bytes copy = arena_copy(&page->arena, call->response);
         Kedgepb__Vitals *said = (Kedgepb__Vitals *)pb_unpack(&kedgepb__vitals__descriptor, copy, &page->arena, NULL);
@@ -180,7 +180,8 @@ static void heard(struct core_peer_call *call)
         peer->member->clock_ahead_ms =
             said == NULL ? 0 : said->wall_ms - core_wall_ms(page->core) + (int64_t)(took_ms / 2);
     } else if (call->error == 0 && call->status != 403 && call->status != 412) {
-        /* An etcd, say: it is there, and that is all that is known. A server that refuses this member does not count. */
+        /* The member is reachable but has no stats, for example because it runs etcd. A 403 or 412 counts as no
+         * response. */
         peer->member->said = vitals_new(&page->arena, Vitals, vitals);
     }
     one_less(page);
@@ -227,7 +228,7 @@ static void ask_members(struct status_page *page)
     }
 }
 
-/* Texts of this member's own lie in the core, and in events that may be overwritten: all is copied. */
+/* Adds a deep copy of this member's stats, because their strings point into the core and into reusable event slots. */
 static void ask_self(struct status_page *page)
 {
     for (size_t i = 0; i < page->overview->n_members; i++) {
@@ -276,9 +277,9 @@ static void gather_names(struct status_page *page)
     usage_begin(&page->usage);
 }
 
-/* --- the pages ---------------------------------------------------------------------------------------------------- */
+/* --- the endpoints ------------------------------------------------------------------------------------------------ */
 
-/* The last overview may be given once more. */
+/* Returns true if the last overview is recent enough to be reused. */
 static bool is_fresh(const struct status_page *page)
 {
     return !page->gathering && page->overview != NULL &&
@@ -307,7 +308,7 @@ void status_page(struct status_page *page, struct http1_request *request, bool s
     request->state = viewer;
     request->on_abort = aborted;
     list_push_back(&page->viewers, &viewer->node);
-    page->open++; /* this function's */
+    page->open++; /* keeps the count above 0 until the one_less below */
     if (!page->gathering) {
         gather(page);
     }

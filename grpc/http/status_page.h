@@ -16,7 +16,7 @@
 struct status_peer;
 
 struct status_page {
-    struct core *core; /* these are the owner's to set */
+    struct core *core; /* the owner sets the public fields */
     struct core_env *env;
     struct services *services;
     struct server *server;
@@ -24,18 +24,18 @@ struct status_page {
 
     /* private */
     struct loop_timer second;
-    struct list viewers; /* requests that wait for what is being gathered */
-    struct arena arena;  /* of the overview */
+    struct list viewers; /* requests that wait for the overview */
+    struct arena arena;  /* holds the overview */
     Kedgepb__Overview *overview;
     struct status_peer *peers;
     size_t peer_count, open;
     struct usage usage;
-    bool gathering, using; /* using: usage is open */
+    bool gathering, using; /* using: `usage` is being collected */
     bool has_names;        /* the overview has, or will have, the tables of keys and clients */
     uint64_t gathered_ms;
 };
 
-/* The services are registered. From now on each second is noted. */
+/* Starts to sample the health stats once per second. Call it after the services are registered. */
 void status_page_start(struct status_page *page);
 void status_page_stop(struct status_page *page); /* before services_close */
 

@@ -4,10 +4,10 @@
 #include "grpc/call_counts.h"
 #include <stdio.h>
 
-/* The services that have rows before their first call; the others come with it. */
+/* These services have metrics from the start. Other methods appear after their first call. */
 static const char *const from_the_start[] = {"KV", "Watch", "Lease", "Cluster", "Auth", "Maintenance", "Health"};
 
-/* One pass over all methods for one metric: Prometheus wants its rows together. */
+/* One pass over all methods for one metric, because Prometheus requires a metric's samples to be contiguous. */
 struct pass {
     struct buffer *out;
     const char *name;
@@ -33,7 +33,7 @@ static void print_sent(struct pass *pass, const char *labels, const struct call_
 static void print_handled(struct pass *pass, const char *labels, const struct call_counts *counts)
 {
     for (int code = 0; code < CALL_CODES; code++) {
-        char all[256]; /* put together by hand, as there are hundreds */
+        char all[256]; /* built without printf, because there are hundreds of these lines */
         stpcpy(stpcpy(stpcpy(stpcpy(all, "grpc_code=\""), grpc_code_name((enum grpc_code)code)), "\","), labels);
         metrics_row(pass->out, pass->name, all, (double)counts->handled[code]);
     }

@@ -10,7 +10,7 @@
 struct metrics_calls {
     struct metrics_source source;
     const struct server *server;
-    bool extensive; /* --metrics=extensive: how long they took, too */
+    bool extensive; /* --metrics=extensive: also report call durations */
 };
 
 void metrics_calls_add(struct metrics_calls *calls, struct metrics_endpoint *page);

@@ -17,7 +17,7 @@ void metrics_endpoint_add(struct metrics_endpoint *page, struct metrics_source *
     list_push_back(&page->sources, &source->node);
 }
 
-/* What Prometheus' own handler tells of itself: a page never fails. */
+/* The metrics that Prometheus' Go handler reports about itself. A scrape never fails here. */
 static void print_self(const struct metrics_endpoint *page, struct buffer *out)
 {
     metrics_gauge(out, "promhttp_metric_handler_requests_in_flight", "Number of scrapes being served.", 1);
@@ -28,15 +28,15 @@ static void print_self(const struct metrics_endpoint *page, struct buffer *out)
     metrics_row(out, "promhttp_metric_handler_requests_total", "code=\"503\"", 0);
 }
 
-/* --- one page ----------------------------------------------------------------------------------------------------- */
+/* --- one scrape --------------------------------------------------------------------------------------------------- */
 
-/* A quarter of a megabyte is too much for one turn: a source prints in each, then a piece goes out in each. Packing takes longer
- * than both, so another thread does it. */
+/* A scrape in progress. A quarter of a megabyte is too much for one event loop iteration, so each iteration prints one
+ * source or sends one chunk. Compression takes longer still, so a worker thread does it. */
 struct making {
     struct metrics_endpoint *page;
-    struct http1_request *request; /* NULL: it was lost while the page was packed */
+    struct http1_request *request; /* NULL if the client disconnected during compression */
     bool names_keys, packing;
-    struct list *next; /* of the sources */
+    struct list *next; /* the next source to print */
     struct buffer text;
     size_t sent;
     struct loop_flush step;

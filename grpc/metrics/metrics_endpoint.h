@@ -12,19 +12,19 @@
 struct metrics_source {
     struct list node;
     void (*print)(struct metrics_source *source, struct buffer *out);
-    bool names_keys; /* its rows tell how keys begin, which is not for everybody */
+    bool names_keys; /* its metrics reveal key prefixes, so only authorized callers get them */
 };
 
-/* Zeroed = none yet. */
+/* Set it up with metrics_endpoint_init. */
 struct metrics_endpoint {
     struct list sources;
     uint64_t served;
-    size_t longest; /* of those that were served */
+    size_t longest; /* size of the longest response so far */
 };
 
 void metrics_endpoint_init(struct metrics_endpoint *page);
 void metrics_endpoint_add(struct metrics_endpoint *page, struct metrics_source *source);
-/* Answers, some turns later. names_keys: may whoever asks see how keys begin? */
+/* Responds in a later event loop iteration. names_keys: whether the caller may see key prefixes. */
 void metrics_endpoint(struct metrics_endpoint *page, struct http1_request *request, bool names_keys);
 
 #endif

@@ -8,13 +8,13 @@ void metrics_head(struct buffer *out, const char *name, const char *type, const 
     buffer_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-/* A page has thousands of rows, so they are put together without printf. */
+/* A scrape has thousands of lines, so they are built without printf. */
 static void put(struct buffer *out, const char *text)
 {
     buffer_append(out, text, strlen(text));
 }
 
-/* Nearly all numbers are whole, or have a few decimals: then those nine say it exactly. */
+/* Avoids printf for integers and for values that nine decimals represent exactly, which covers nearly all values. */
 static void put_number(struct buffer *out, double value)
 {
     char digits[32], *end = digits + sizeof digits, *at = end;
@@ -42,7 +42,7 @@ static void put_number(struct buffer *out, double value)
     buffer_append(out, at, (size_t)(end - at));
 }
 
-/* suffix: of the name, as histograms have them. */
+/* `suffix` is appended to the name, for example "_sum" for a histogram. */
 static void put_row(struct buffer *out, const char *name, const char *suffix, const char *labels, double value)
 {
     put(out, name);
@@ -68,7 +68,7 @@ static void put_bucket(struct buffer *out, const char *name, const char *labels,
     put(out, "_bucket{");
     put(out, labels);
     put(out, *labels == '\0' ? "le=\"" : ",le=\"");
-    if (bound >= 1e6) { /* a label, so to the letter as Go writes it */
+    if (bound >= 1e6) { /* the bound is a label value, so it must match Go's format exactly */
         buffer_printf(out, "%.6e", bound);
     } else if (bound > 0) {
         put_number(out, bound);

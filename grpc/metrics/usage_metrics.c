@@ -4,8 +4,8 @@
 #include "base/text/escape.h"
 #include <inttypes.h>
 
-#define GROUPS 50               /* more labels than that are a burden to who stores them */
-#define FRESH_MS UINT64_C(5000) /* several may scrape */
+#define GROUPS 50               /* more label values would burden the metrics database */
+#define FRESH_MS UINT64_C(5000) /* reuse the values this long, since there may be several scrapers */
 
 static void print_row(struct buffer *out, const char *name, const Kedgepb__UsageGroup *group, uint64_t value)
 {

@@ -13,7 +13,7 @@ struct usage_metrics {
     struct arena arena;
     bool gathering;
     uint64_t gathered_ms;
-    struct buffer rows; /* as they are printed */
+    struct buffer rows; /* the formatted metrics */
 };
 
 void usage_metrics_init(struct usage_metrics *metrics, struct services *services, struct metrics_endpoint *page);

@@ -7,9 +7,9 @@
 #include "grpc/service/services.h"
 #include <stdlib.h>
 
-/* --- who asks ----------------------------------------------------------------------------------------------------- */
+/* --- identifying the caller --------------------------------------------------------------------------------------- */
 
-/* "token" is what gRPC clients send, "authorization" what comes through the gateway. data NULL: none. */
+/* The call's token; data NULL = none. gRPC clients send it as "token", and the gateway as "authorization". */
 static struct bytes token_of(const struct call *call)
 {
     struct bytes token = call_metadata(call, "token");
@@ -22,7 +22,7 @@ const char *access_token_text(struct call *call)
     return token.data == NULL ? NULL : arena_printf(&call->arena, "%.*s", (int)token.len, (const char *)token.data);
 }
 
-/* The gateway's calls are not made by whoever the certificate names (access_by_certificate). data NULL: nobody. */
+/* The certificate's common name if it identifies the user, which it never does on the gateway. data NULL = none. */
 static struct bytes certificate_name(const struct services *services, const struct call *call)
 {
     bool counts = services->client_cert_auth_users && call_metadata(call, "grpcgateway-accept").data == NULL;
@@ -34,7 +34,8 @@ static struct auth *users(const struct services *services)
     return kv_auth(core_kv(services->core));
 }
 
-/* Each request of a user's comes here, and printing it would be a tenth of what a token costs. */
+/* Copies the name into the call's arena. This runs for every request, and arena_printf would add 10% to a token
+ * check. */
 static const char *keep_name(struct call *call, struct bytes name)
 {
     char *text = arena_alloc(&call->arena, name.len + 1);
@@ -45,7 +46,7 @@ static const char *keep_name(struct call *call, struct bytes name)
     return text;
 }
 
-/* Calls come in runs from one connection. Whatever ends a token takes time or raises the revision of users and roles. */
+/* Checks the token cache. A token only becomes invalid when time passes or the auth revision changes. */
 static bool is_last_bearer(const struct services *services, const struct call *call, const struct auth *auth)
 {
     const struct access_bearer *last = &services->bearer;
@@ -157,9 +158,9 @@ bool access_page_sees_names(struct services *services, const struct access_page 
     return !services->client_certs_required || has_api || (request->secure && page->names != NAMES_IF_OPEN);
 }
 
-/* --- the door ----------------------------------------------------------------------------------------------------- */
+/* --- guarding the methods ----------------------------------------------------------------------------------------- */
 
-/* What stands in the server's table in a method's place. */
+/* The wrapper that is registered in place of a method. It checks access, then calls the method (`inner`). */
 struct door {
     struct call_route route;
     const struct call_route *inner;
@@ -173,12 +174,12 @@ struct access_routes {
     struct door items[];
 };
 
-/* A call that has to wait until this member knows what the others do. */
+/* A call that waits for a read barrier, so that its access check sees the cluster's current auth state. */
 struct visitor {
     struct core_request barrier;
     struct door *door;
     struct call *call;
-    const ProtobufCMessage *request; /* NULL: a stream of them */
+    const ProtobufCMessage *request; /* NULL for a client-streaming call */
 };
 
 static void enter(const struct door *door, struct call *call, const ProtobufCMessage *request)
@@ -241,7 +242,7 @@ static void caught_up(struct core_request *barrier, int error, ProtobufCMessage 
         return;
     }
     if (stream) {
-        call_resume(call); /* what waits comes in a later turn; and this one may be the last of the call */
+        call_resume(call); /* only schedules the delivery; must come first, since the next line may end the call */
     }
     judge_and_enter(visitor->door, call, visitor->request);
 }
@@ -270,7 +271,8 @@ static void wait(struct door *door, struct call *call, const ProtobufCMessage *r
     }
 }
 
-/* Another member may have given this token a moment ago: its text ends in the index before its entry's. */
+/* Returns true if this member may not have applied the token's entry yet. A simple token ends in the index before
+ * it. */
 static bool token_is_ahead(const struct services *services, const struct call *call)
 {
     struct bytes token = token_of(call);
@@ -289,7 +291,7 @@ static bool token_is_ahead(const struct services *services, const struct call *c
     return index >= kv_applied_index(core_kv(services->core));
 }
 
-/* What this member has caught up with once stays behind it. */
+/* Like token_is_ahead, but remembers the last client whose token was not ahead, because that result cannot change. */
 static bool ahead(struct services *services, const struct call *call)
 {
     bool is = (call->alike == 0 || call->alike != services->caught_up_client_id) && token_is_ahead(services, call);

@@ -16,33 +16,33 @@ struct http1_request;
 struct services;
 struct server;
 
-/* Whose token was the last that was found good, on which calls (call.alike), and when. */
+/* Caches the user of the last valid token, with the calls (call.alike) and the time for which the result holds. */
 struct access_bearer {
     uint64_t alike, at_ms, users_revision;
     struct buffer name;
-    uint64_t revision; /* as auth_who has it */
+    uint64_t revision; /* as in auth_who */
 };
 
-/* Registers a service's methods, each behind its rule. A method without one is a CHECK. */
+/* Registers a service's methods, each guarded by its access rule. A method without a rule fails a CHECK. */
 void access_route(struct services *services, struct server *server, const struct call_route *routes, size_t count,
                   void *service);
-void access_free(struct services *services); /* when the server is gone */
+void access_free(struct services *services); /* call it after server_free */
 
-/* Who makes this call, as this member knows it now; the name is the call's. {"", 0} while authentication is off, and for
- * who has not said so. 0 or ERR_INVALID_AUTH_TOKEN. */
+/* Identifies the caller from this member's current auth state. who->name lives as long as the call. *who is {"", 0} if
+ * authentication is disabled or the call has no credentials. Returns 0 or ERR_INVALID_AUTH_TOKEN. */
 int access_who(struct services *services, struct call *call, struct auth_who *who);
-/* The same, and ERR_USER_EMPTY for nobody while authentication is on. */
+/* Like access_who, but returns ERR_USER_EMPTY for an anonymous call while authentication is enabled. */
 int access_user(struct services *services, struct call *call, struct auth_who *who);
 /* Whether the caller may see the names of all keys and clients: root, or anyone while authentication is disabled. */
 bool access_sees_names(struct services *services, struct call *call);
-/* The same for an HTTP request. has_api: whoever can connect to this port can also call the API on it. */
+/* Like access_sees_names, for an HTTP request. has_api: any client that can connect to this port can call the API. */
 bool access_page_sees_names(struct services *services, const struct access_page *page,
                             const struct http1_request *request, bool has_api);
-/* For the gateway, whose calls are for nobody's certificate: do certificates say who asks? owner: the services. */
+/* For gateway.by_certificate: returns true if client certificates identify users. `owner` is the struct services. */
 bool access_by_certificate(void *owner);
-/* What the client has shown, for another member that is to ask again who it is. NULL: nothing. */
+/* The call's token, or NULL. It is for forwarding to another member, which authenticates the client again. */
 const char *access_token_text(struct call *call);
-/* Who it was when last found out: to take back what was done for a call whose token may be over by now. */
+/* The call's last authenticated user, without checking the token again. For calls whose token may have expired. */
 struct auth_who access_known(const struct services *services, const struct call *call);
 
 #endif

@@ -7,7 +7,7 @@
 
 /* --- gRPC methods ------------------------------------------------------------------------------------------------- */
 
-/* What etcd refuses before it asks who it is. */
+/* etcd rejects invalid peer URLs before it authenticates the caller. */
 static int member_urls(const ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberAddRequest *request = (const Etcdserverpb__MemberAddRequest *)message;
@@ -44,12 +44,11 @@ static const struct access_rule rules[] = {
     {"/etcdserverpb.Maintenance/Snapshot", ACCESS_LOCAL, NULL},
     {"/etcdserverpb.Maintenance/MoveLeader", ACCESS_ROOT, NULL},
     {"/etcdserverpb.Maintenance/Downgrade", ACCESS_ROOT, NULL},
-    {"/etcdserverpb.Auth/AuthStatus", ACCESS_BY_PERMISSIONS,
-     NULL}, /* nobody needs to be anybody, but a bad token is one */
+    {"/etcdserverpb.Auth/AuthStatus", ACCESS_BY_PERMISSIONS, NULL}, /* anonymous calls pass, but a bad token fails */
     {"/etcdserverpb.Auth/Authenticate", ACCESS_FREE, NULL},
     {"/etcdserverpb.Auth/AuthEnable", ACCESS_BY_PERMISSIONS, NULL},
     {"/etcdserverpb.Auth/AuthDisable", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/UserAdd", ACCESS_ROOT, NULL}, /* before a password is hashed for nothing */
+    {"/etcdserverpb.Auth/UserAdd", ACCESS_ROOT, NULL}, /* checked early, to avoid hashing a password in vain */
     {"/etcdserverpb.Auth/UserGet", ACCESS_BY_PERMISSIONS, NULL},
     {"/etcdserverpb.Auth/UserList", ACCESS_BY_PERMISSIONS, NULL},
     {"/etcdserverpb.Auth/UserDelete", ACCESS_BY_PERMISSIONS, NULL},
@@ -62,7 +61,7 @@ static const struct access_rule rules[] = {
     {"/etcdserverpb.Auth/RoleDelete", ACCESS_BY_PERMISSIONS, NULL},
     {"/etcdserverpb.Auth/RoleGrantPermission", ACCESS_BY_PERMISSIONS, NULL},
     {"/etcdserverpb.Auth/RoleRevokePermission", ACCESS_BY_PERMISSIONS, NULL},
-    /* Their steps are requests to this member's own KV, Lease and Watch, for whoever calls. */
+    /* Locks and elections call this member's KV, Lease and Watch services with the caller's permissions. */
     {"/v3lockpb.Lock/Lock", ACCESS_BY_PERMISSIONS, NULL},
     {"/v3lockpb.Lock/Unlock", ACCESS_BY_PERMISSIONS, NULL},
     {"/v3electionpb.Election/Campaign", ACCESS_BY_PERMISSIONS, NULL},
@@ -77,7 +76,7 @@ static const struct access_rule rules[] = {
     {"/kedgepb.Backup/Now", ACCESS_ROOT, NULL},
     {"/kedgepb.Backup/Verify", ACCESS_LOCAL, NULL},
     {"/kedgepb.Backup/Status", ACCESS_LOCAL, NULL},
-    {"/kedgepb.Insight/Usage", ACCESS_LOCAL, NULL}, /* names of keys */
+    {"/kedgepb.Insight/Usage", ACCESS_LOCAL, NULL}, /* reveals key names */
     {"/kedgepb.Insight/History", ACCESS_LOCAL, NULL},
     {"/kedgepb.Insight/Activity", ACCESS_LOCAL, NULL},
     {"/kedgepb.Insight/Scrub", ACCESS_LOCAL, NULL},
@@ -116,7 +115,7 @@ static const struct access_page pages[] = {
     {"/v3/", PORT_CLIENT, NULL, CALLERS_BY_METHOD, NAMES_NONE, PAGE_GATEWAY},
     {"/v3beta/", PORT_CLIENT, NULL, CALLERS_BY_METHOD, NAMES_NONE, PAGE_GATEWAY},
 
-    /* The metrics port usually has no TLS, so it gives nobody a reason to send a token to it. */
+    /* The metrics port usually has no TLS, so it ignores tokens, to discourage clients from sending them there. */
     {"/metrics", PORT_METRICS, NULL, CALLERS_ANY, NAMES_BY_CERTIFICATE, PAGE_METRICS},
     {"/status", PORT_METRICS, "GET", CALLERS_ANY, NAMES_BY_CERTIFICATE, PAGE_STATUS},
 

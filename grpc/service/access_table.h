@@ -12,21 +12,21 @@
 /* --- gRPC methods ------------------------------------------------------------------------------------------------- */
 
 enum access {
-    ACCESS_FREE,           /* nobody is asked who it is */
-    ACCESS_BY_PERMISSIONS, /* by its keys or its user: when the entry is applied, when the read is made, or by each message */
+    ACCESS_FREE,           /* no credentials are needed */
+    ACCESS_BY_PERMISSIONS, /* checked later by key or user: at apply, at the read, or for each message */
     ACCESS_USER,           /* any user */
-    ACCESS_ALARM,          /* any user for a question, ACCESS_ROOT for a change */
-    ACCESS_ROOT,           /* the role `root`, as the whole cluster knows it when the call comes */
-    ACCESS_LOCAL,          /* the role `root`, as this member knows it: for what only this member has and does */
+    ACCESS_ALARM,          /* any user may list alarms; changes need ACCESS_ROOT */
+    ACCESS_ROOT,           /* the role `root`, checked after a read barrier */
+    ACCESS_LOCAL,          /* the role `root`, checked against local state; for member-local operations */
 };
 
 struct access_rule {
     const char *method;
     enum access needs;
-    int (*before)(const ProtobufCMessage *request); /* what etcd looks at first; the method refuses it itself */
+    int (*before)(const ProtobufCMessage *request); /* validation that precedes auth; the method reports its error */
 };
 
-/* NULL: the table has no row for it. */
+/* Returns NULL if the table has no row for the method. */
 const struct access_rule *access_find(const char *method);
 
 /* --- HTTP routes -------------------------------------------------------------------------------------------------- */
@@ -38,7 +38,7 @@ enum access_callers {
     CALLERS_ANY,
     CALLERS_MEMBERS, /* requests with this cluster's id and the id of a known member */
     /* The handler checks these itself, because its refusals must be etcd's. */
-    CALLERS_BY_METHOD, /* as the row of the gRPC method says */
+    CALLERS_BY_METHOD, /* according to the row of the gRPC method */
     CALLERS_CLUSTER,   /* requests with this cluster's id and a compatible version */
     CALLERS_ROOT,      /* requests with root's token, while authentication is enabled */
 };

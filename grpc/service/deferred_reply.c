@@ -5,15 +5,15 @@
 #include "grpc/service/service_range.h"
 #include "kv/mvcc/response.h"
 
-/* In the call's arena. */
+/* Allocated in the call's arena. */
 struct deferred_reply {
     struct service_task task;
     struct call_source source;
     struct services *services;
     struct call *call;
     struct kv_response *response;
-    struct range_fetch *fetch; /* records are on their way from the disk */
-    bool resolving;            /* the task runs, after the response has started */
+    struct range_fetch *fetch; /* non-NULL while records are being read from disk */
+    bool resolving;            /* the task resolves more reads in the middle of the response */
     int error;                 /* of that task */
 };
 

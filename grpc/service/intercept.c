@@ -6,7 +6,7 @@
 #include "grpc/service/lock_queue.h"
 #include "grpc/status_client.h"
 
-/* Election timeouts. etcd looks once per timeout and cuts streams at the third look, which takes two to three. */
+/* In election timeouts. etcd checks once per timeout and cancels streams at the third check, after two to three. */
 #define NO_LEADER_PERIODS 2
 
 static bool wants_leader(const struct call *call)
@@ -76,7 +76,7 @@ static bool is_learner(const struct services *services)
     return self != NULL && self->learner;
 }
 
-/* A learner answers these alone; of ranges only the serializable ones, which is seen when the request is there. */
+/* The only methods that a learner serves. Range must also be serializable, which services_refuse_learner checks. */
 static bool learner_serves(const struct call *call)
 {
     static const char *const paths[] = {"/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Snapshot",
@@ -95,7 +95,7 @@ bool services_refuse_learner(struct services *services, const Etcdserverpb__Rang
     return !range->serializable && is_learner(services);
 }
 
-/* What `kedgectl status` needs. Other clients get etcd's refusal when they ask a learner for the members. */
+/* The calls that `kedgectl status` needs. For other clients, a learner refuses MemberList, as in etcd. */
 static bool is_status_call(const struct call *call)
 {
     return strcmp(call->route->path, "/kedgepb.Insight/Vitals") == 0 ||

@@ -15,29 +15,29 @@ struct lease_answer {
     struct service_task task;
     struct call_source source;
     struct services *services;
-    struct call *call; /* NULL: over, only to be freed */
+    struct call *call; /* NULL once the call has ended and only freeing remains */
     struct lease_query *query;
     bool keys;
-    int64_t id, ttl_s, granted_ttl_s; /* whose keys */
+    int64_t id, ttl_s, granted_ttl_s; /* the lease whose keys are listed */
     size_t count;
-    uint64_t length; /* of the items, as far as they are measured */
+    uint64_t length; /* encoded size of the first `measured` items */
     size_t measured;
 
-    /* Who is not root sees leases only if it may read all of their keys. */
+    /* A user other than root may list the leases only with read permission on all of their keys. */
     struct auth_who who;
     bool judges;
     size_t judged, keys_left;
 
-    /* what goes out: the fields before the items, then items as prefix and content */
+    /* The output: first `head`, the fields before the items, then each item as `prefix` and `content`. */
     struct bytes head;
-    size_t next; /* item */
+    size_t next; /* index of the next item to send */
     uint8_t prefix_bytes[PREFIX_MAX];
     struct bytes prefix, content;
 };
 
 /* --- encoding ----------------------------------------------------------------------------------------------------- */
 
-/* Item i as it stands in the answer: tag, length and what follows. */
+/* Encodes item i as a prefix (tag, length and any inline data) and *content. Returns the prefix length. */
 static size_t item(const struct lease_answer *a, size_t i, uint8_t prefix[PREFIX_MAX], struct bytes *content)
 {
     size_t count, n = 0;
@@ -99,7 +99,7 @@ static ssize_t source_read(struct call_source *source, uint8_t *out, size_t cap)
     return (ssize_t)n;
 }
 
-/* --- the end ------------------------------------------------------------------------------------------------------ */
+/* --- cleanup ------------------------------------------------------------------------------------------------------ */
 
 static void free_some(struct service_task *task)
 {
@@ -132,7 +132,7 @@ static void cancelled(struct call *call, int reason)
     over(call->state);
 }
 
-/* --- the way to an answer ----------------------------------------------------------------------------------------- */
+/* --- building the response ---------------------------------------------------------------------------------------- */
 
 static void reply(struct lease_answer *a)
 {
@@ -178,7 +178,7 @@ static int may_read(void *arg, struct bytes key)
     return auth_permit(kv_auth(core_kv(a->services->core)), &a->who, AUTH_READ, key, (struct bytes){0});
 }
 
-/* 0: all leases may be seen; KV_MORE; or why not. */
+/* Checks the user's permissions on the leases' keys. Returns 0 if all are readable, KV_MORE, or the error. */
 static int judge(struct lease_answer *a, size_t budget)
 {
     size_t count;

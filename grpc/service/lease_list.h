@@ -7,7 +7,7 @@
 #include "grpc/service/services.h"
 
 void lease_list_leases(struct services *services, struct call *call);
-/* The times are what the leader's clock said: this member is the leader. */
+/* Call it only on the leader, because the TTLs come from the leader's clock. */
 void lease_list_keys(struct services *services, struct call *call, int64_t id, int64_t ttl_s, int64_t granted_ttl_s);
 
 #endif

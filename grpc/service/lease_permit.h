@@ -5,7 +5,7 @@
 
 #include "grpc/service/services.h"
 
-/* Embedded in its owner, zeroed and with done set. */
+/* Embed it in the owner's struct, zeroed and with `done` set. */
 struct lease_permit {
     void (*done)(struct lease_permit *permit, int error);
 
@@ -20,10 +20,10 @@ struct lease_permit {
     size_t left;
 };
 
-/* done comes now if there is nothing to ask, else later. */
+/* Calls `done` immediately if authentication is disabled or the check cannot start, and otherwise later. */
 void lease_permit_check(struct lease_permit *permit, struct services *services, struct call *call, int64_t id,
                         enum auth_right right);
-/* done does not come. No effect if it is not asked, or done. */
+/* Stops the check without calling `done`. No effect if no check is running. */
 void lease_permit_cancel(struct lease_permit *permit);
 
 #endif

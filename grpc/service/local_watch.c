@@ -4,8 +4,8 @@
 #include "base/check.h"
 #include "base/pb/pb.h"
 
-#define PULL_BYTES ((size_t)4096) /* a message or more: whoever holds the watch gets little more after that */
-#define PREFIX_BYTES 5            /* before each message: 0, and its length */
+#define PULL_BYTES ((size_t)4096) /* small, so that few responses arrive after local_watch_hold */
+#define PREFIX_BYTES 5            /* the gRPC length prefix before each message */
 
 static void enlist(struct local_watch *watch)
 {
@@ -14,7 +14,7 @@ static void enlist(struct local_watch *watch)
     }
 }
 
-/* What was pulled, in one piece: large events come by reference. */
+/* Copies the pulled output into one buffer. In `out`, large events are only referenced. */
 static void flatten(const struct watch_out *out, struct buffer *whole)
 {
     size_t at = 0;
@@ -28,7 +28,7 @@ static void flatten(const struct watch_out *out, struct buffer *whole)
     }
 }
 
-/* Each message in turn, until the watch is closed by its owner. */
+/* Delivers the messages in order, and stops if the owner closes the watch. */
 static void deliver(struct local_watch *watch, struct bytes whole, const bool *gone)
 {
     while (!*gone && whole.len > 0) {

@@ -9,8 +9,8 @@
 #include "kv/watch/watch.h"
 
 struct local_watch {
-    /* One response, as a client would get it ("created" ones too), valid until it returns. The watch may be closed in
-     * it, and freed. */
+    /* Delivers one response as a client would get it, including "created" responses. The response is valid until the
+     * function returns. The function may close and free the watch. */
     void (*on_response)(struct local_watch *watch, const Etcdserverpb__WatchResponse *response);
 
     /* private */
@@ -20,14 +20,14 @@ struct local_watch {
     struct watch_stream *stream; /* NULL: not open */
     struct watch_out out;
     bool ready, held;
-    bool *gone; /* of the delivery under way */
+    bool *gone; /* set during a delivery; *gone becomes true if the watch is closed */
 };
 
-/* Zeroed, and with on_response set. The request's bytes are copied. */
+/* The watch must be zeroed, with on_response set. The request's bytes are copied. */
 void local_watch_open(struct local_watch *watch, struct services *services, const struct watch_request *request);
-/* While held, no response comes. */
+/* While the watch is held, no further responses are pulled from the hub. */
 void local_watch_hold(struct local_watch *watch, bool held);
-/* No effect on one that is not open. */
+/* No effect if the watch is not open. */
 void local_watch_close(struct local_watch *watch);
 
 #endif

@@ -55,7 +55,7 @@ Etcdserverpb__RequestOp *lock_queue_oldest(struct lock_queue *queue)
     return op;
 }
 
-/* Whom the own key stands behind. */
+/* Builds a range that finds the key created just before the contender's own. */
 static Etcdserverpb__RequestOp *predecessor(struct lock_queue *queue)
 {
     Etcdserverpb__RequestOp *op = lock_queue_oldest(queue);
@@ -102,7 +102,7 @@ Etcdserverpb__Compare *lock_queue_created_at(struct lock_queue *queue, struct by
     return compare;
 }
 
-/* --- answers ------------------------------------------------------------------------------------------------------ */
+/* --- responses ---------------------------------------------------------------------------------------------------- */
 
 const Mvccpb__KeyValue *lock_queue_found(const ProtobufCMessage *message, size_t n)
 {
@@ -125,7 +125,7 @@ Etcdserverpb__ResponseHeader *lock_queue_header(const ProtobufCMessage *response
     return ((const Etcdserverpb__TxnResponse *)response)->header;
 }
 
-/* --- taking the key back ------------------------------------------------------------------------------------------ */
+/* --- deleting the contender's key --------------------------------------------------------------------------------- */
 
 static void withdrawn(struct core_request *request, int error, ProtobufCMessage *response)
 {
@@ -134,7 +134,7 @@ static void withdrawn(struct core_request *request, int error, ProtobufCMessage 
     free(request);
 }
 
-/* It goes if it is still the one that was made here. Nobody waits for the answer. */
+/* Proposes to delete the contender's key if its create revision is unchanged. Does not wait for the result. */
 static void withdraw(struct lock_queue *queue)
 {
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
@@ -155,9 +155,9 @@ static void withdraw(struct lock_queue *queue)
     write_attribution_doubt(queue->services->authors, request->id, queue->call, "LockCleanup");
 }
 
-/* --- the end ------------------------------------------------------------------------------------------------------ */
+/* --- ending the call ---------------------------------------------------------------------------------------------- */
 
-/* What the contest holds; what it was in is given back in *scratch. */
+/* Releases the queue's resources. Moves the scratch arena to *scratch, because the response may still point into it. */
 static void release(struct lock_queue *queue, struct arena *scratch)
 {
     list_remove(&queue->node);
@@ -177,7 +177,7 @@ void lock_queue_reply(struct lock_queue *queue, const ProtobufCMessage *message)
 static void fail(struct lock_queue *queue, enum grpc_code code, const char *text)
 {
     struct arena scratch;
-    queue->call->audited = false; /* the record of its write does not show that the call failed later */
+    queue->call->audited = false; /* the audit record of its write does not show this later failure */
     if (queue->placed) {
         withdraw(queue);
     }
@@ -357,7 +357,7 @@ void lock_queue_session(struct lock_queue *queue, int64_t lease, lock_queue_next
     propose(queue, &internal, granted);
 }
 
-/* Go's %x of a signed number: a sign, and the digits of its absolute value. */
+/* Formats the lease like Go's %x of a signed number: a sign, then the digits of the absolute value. */
 void lock_queue_name_key(struct lock_queue *queue)
 {
     char digits[32];
@@ -390,7 +390,7 @@ void lock_queue_watch(struct lock_queue *queue, const struct watch_request *requ
         return;
     }
     queue->watch.on_response = on_response;
-    queue->call->audited = false; /* a second record shows when the wait ended */
+    queue->call->audited = false; /* a second audit record shows when the wait ended */
     call_wait(queue->call);
     local_watch_open(&queue->watch, queue->services, request);
     local_watch_hold(&queue->watch, queue->call->route->kind != CALL_UNARY && !call_writable(queue->call));
@@ -418,7 +418,7 @@ static void look(struct lock_queue *queue)
     lock_queue_read(queue, predecessor(queue), looked);
 }
 
-/* Whatever it is: something has changed, and is looked at anew. */
+/* After any event or cancellation of the watch, looks for the predecessor again. */
 static void woken(struct local_watch *watch, const Etcdserverpb__WatchResponse *response)
 {
     struct lock_queue *queue = container_of(watch, struct lock_queue, watch);

@@ -4,13 +4,13 @@
 #include "base/pb/pb.h"
 #include <stdlib.h>
 
-#define LONG_BYTES ((size_t)128 * 1024) /* of the message's memory */
+#define LONG_BYTES ((size_t)128 * 1024) /* a message in a larger arena is encoded incrementally */
 #define SLICE_FIELDS ((size_t)4000)
 #define SLICE_BLOCKS 16
 
 struct long_reply {
     struct service_task task;
-    struct call *call; /* NULL: over */
+    struct call *call; /* NULL once the call has ended */
     struct arena arena;
     struct pb_packer *packer;
 };

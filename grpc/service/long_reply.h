@@ -5,8 +5,8 @@
 
 #include "grpc/service/services.h"
 
-/* Ends the call. arena: where the message lies, taken over if the answer is long (it is empty then); NULL = it lies in
- * call->arena. */
+/* Ends the call with this message. `arena` holds the message, or is NULL if call->arena does. For a large response, the
+ * function takes over the arena's memory and leaves the arena empty. */
 void long_reply(struct services *services, struct call *call, const ProtobufCMessage *message, struct arena *arena);
 
 #endif

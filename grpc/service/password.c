@@ -12,15 +12,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define POOL_THREADS 4 /* libuv's, unless UV_THREADPOOL_SIZE says otherwise */
+#define POOL_THREADS 4 /* libuv's default, unless UV_THREADPOOL_SIZE is set */
 #define WAITING_MAX 1024
-#define PASSWORD_BYTES_MAX 72 /* bcrypt looks at no more */
+#define PASSWORD_BYTES_MAX 72 /* bcrypt ignores any further bytes */
 #define DIGEST_BYTES 32
-#define REMEMBERED 4096 /* passwords that were right */
-#define GUESSERS 1024   /* users and addresses that are watched */
+#define REMEMBERED 4096 /* cache slots for verified passwords */
+#define GUESSERS 1024   /* slots that track failures per user and address */
 
-/* How many unknown passwords are free for one user from one address, how much each further one waits longer, and how
- * many may wait. */
+/* Throttling per user and address: the number of different unverified passwords that get no delay, the extra delay for
+ * each further one, the longest delay, and the number of attempts that may be delayed at once. */
 #define FREE_GUESSES 16
 #define GUESS_STEP_MS 100
 #define GUESS_MAX_MS 2000
@@ -31,8 +31,8 @@ struct guesser {
     uint64_t who; /* digest of user and address */
     uint64_t last_ms;
     unsigned unknown, waiting;
-    uint8_t last[DIGEST_BYTES]; /* the last unknown password … */
-    bool last_is_wrong;         /* … which needs no second look */
+    uint8_t last[DIGEST_BYTES]; /* digest of the last password that was not in the cache */
+    bool last_is_wrong;         /* that password failed, so a repeat needs no bcrypt run */
 };
 
 struct passwords {
@@ -50,13 +50,13 @@ struct password_job {
     struct loop_timer timer;
     struct loop_work work;
     struct passwords *passwords;
-    password_done *done; /* NULL: nobody waits any more */
+    password_done *done; /* NULL once the job is canceled */
     void *owner;
-    struct guesser *guesser; /* of a check */
+    struct guesser *guesser; /* only for password_check */
     uint64_t guesser_who;
-    uint8_t digest[DIGEST_BYTES]; /* of a check */
+    uint8_t digest[DIGEST_BYTES]; /* only for password_check */
     char password[PASSWORD_BYTES_MAX + 2];
-    char setting[CRYPT_OUTPUT_SIZE]; /* what is compared with, or the salt of a new one */
+    char setting[CRYPT_OUTPUT_SIZE]; /* the stored hash to verify, or the salt for a new hash */
     char hash[CRYPT_OUTPUT_SIZE];
     int error;
     bool checks, delayed, runs;
@@ -92,9 +92,9 @@ static void job_free(struct password_job *job)
     free(job);
 }
 
-/* --- on the pool -------------------------------------------------------------------------------------------------- */
+/* --- on the thread pool ------------------------------------------------------------------------------------------- */
 
-/* Go's bcrypt knows one algorithm under all its letters; libcrypt keeps an old fault alive under some of them. */
+/* Sets the bcrypt variant ("$2a$", "$2b$"). Go treats all alike, but libcrypt emulates an old bug for some of them. */
 static void set_letter(char *text, char letter)
 {
     if (text[0] == '$' && text[1] == '2' && text[2] != '$' && text[2] != '\0') {
@@ -121,7 +121,7 @@ static void run(struct loop_work *work)
     free(data);
 }
 
-/* --- what is known already ---------------------------------------------------------------------------------------- */
+/* --- the cache of verified passwords ------------------------------------------------------------------------------ */
 
 static void digest(const struct passwords *p, struct bytes first, const char *second, uint8_t out[DIGEST_BYTES])
 {
@@ -147,7 +147,7 @@ static bool is_remembered(const struct passwords *p, const uint8_t key[DIGEST_BY
     return CRYPTO_memcmp(p->remembered[number(key) % REMEMBERED], key, DIGEST_BYTES) == 0;
 }
 
-/* --- whoever guesses ---------------------------------------------------------------------------------------------- */
+/* --- throttling of guesses ---------------------------------------------------------------------------------------- */
 
 static struct guesser *guesser_of(struct passwords *p, const char *user, const char *peer)
 {
@@ -163,7 +163,7 @@ static struct guesser *guesser_of(struct passwords *p, const char *user, const c
     return g;
 }
 
-/* The same password again is no guess: many clients may have it, or one that does not give up. */
+/* Repeating the last password does not count as a guess: many clients may share it, or one may keep retrying. */
 static void count_guess(struct guesser *g, const uint8_t key[DIGEST_BYTES])
 {
     if (CRYPTO_memcmp(g->last, key, DIGEST_BYTES) != 0) {
@@ -179,7 +179,7 @@ static uint64_t penalty_ms(const struct guesser *g)
     return ms < GUESS_MAX_MS ? ms : GUESS_MAX_MS;
 }
 
-/* It may watch somebody else by now. */
+/* Returns the job's guesser, or NULL if its slot now tracks another user or address. */
 static struct guesser *still(const struct password_job *job)
 {
     return job->guesser != NULL && job->guesser->who == job->guesser_who ? job->guesser : NULL;
@@ -216,7 +216,7 @@ static void ran(struct loop_work *work)
     begin_next(p);
 }
 
-/* 0 or ERR_AUTH_FAILED if that is known already, else ERR_ABSENT. */
+/* Returns the cached result of a check (0 or ERR_AUTH_FAILED), or ERR_ABSENT if bcrypt must run. */
 static int known(const struct password_job *job)
 {
     const struct guesser *g = still(job);
@@ -230,7 +230,7 @@ static int known(const struct password_job *job)
     return wrong ? ERR_AUTH_FAILED : ERR_ABSENT;
 }
 
-/* Those that were asked the same question meanwhile know the answer by now. */
+/* Starts queued jobs. A job finishes without bcrypt if an identical check finished while it waited. */
 static void begin_next(struct passwords *p)
 {
     while (p->running < p->running_max && !list_empty(&p->waiting)) {
@@ -306,7 +306,7 @@ int password_hash(struct passwords *p, const char *password, password_done *done
     struct password_job *job = *out;
     CHECK(RAND_bytes((uint8_t *)salt, sizeof salt) == 1, "failed to get random bytes from the system");
     CHECK(crypt_gensalt_rn("$2b$", p->cost, salt, sizeof salt, job->setting, sizeof job->setting) != NULL);
-    loop_timer_set(p->loop, &job->timer, loop_now_ms(p->loop)); /* done never comes from inside */
+    loop_timer_set(p->loop, &job->timer, loop_now_ms(p->loop)); /* so that `done` is never called from here */
     return 0;
 }
 

@@ -19,23 +19,23 @@ struct passwords;
 #define PASSWORD_COST_MAX 31
 #define PASSWORD_COST 10
 
-/* work_count: how much is with other threads, for whoever waits for their end (server_work_count). */
+/* work_count is the counter of jobs on worker threads, which shutdown waits for (server_work_count). */
 struct passwords *passwords_new(struct loop *loop, unsigned cost, size_t *work_count);
-/* Nothing may be under way. */
+/* No job may be running or queued. */
 void passwords_free(struct passwords *passwords);
 
 struct password_job;
-/* Comes later, never from inside the functions below. error: 0; of a check ERR_AUTH_FAILED. hash: of a new password, as
- * etcd keeps it ("$2a$10$…"), valid until it returns. */
+/* Called later, never from inside the functions below. error is 0, or ERR_AUTH_FAILED for a wrong password. For
+ * password_hash, `hash` is the result in etcd's format ("$2a$10$…"), valid until the function returns. */
 typedef void password_done(void *owner, int error, const char *hash);
 
-/* 0, or at once ERR_PASSWORD_TOO_LONG, ERR_TOO_MANY_REQUESTS. password is copied, and its copy wiped. */
+/* Starts to hash a password. Returns 0, ERR_PASSWORD_TOO_LONG or ERR_TOO_MANY_REQUESTS. Wipes its copy when done. */
 int password_hash(struct passwords *passwords, const char *password, password_done *done, void *owner,
                   struct password_job **out);
-/* Is it the user's, whose row has this hash? peer: the client's address. */
+/* Starts to verify a password against the user's stored hash. `peer` is the client's address. */
 int password_check(struct passwords *passwords, const char *user, struct bytes hash, const char *peer,
                    const char *password, password_done *done, void *owner, struct password_job **out);
-/* done does not come. */
+/* Cancels the job; `done` is not called. */
 void password_cancel(struct password_job *job);
 
 #endif

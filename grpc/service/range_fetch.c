@@ -7,8 +7,8 @@
 struct range_fetch {
     struct loop_work work;
     struct kv_fetch *fetch;
-    struct kv_range *range; /* NULL: nobody waits any more */
-    atomic_bool unwanted;   /* the same for the other thread */
+    struct kv_range *range; /* NULL once the fetch is canceled */
+    atomic_bool unwanted;   /* signals the cancellation to the worker thread */
     size_t *open;
     void (*done)(void *owner);
     void *owner;

@@ -6,10 +6,10 @@
 #include "grpc/service/services.h"
 
 struct range_fetch;
-/* After KV_COLD. done(owner) comes in a later turn; then the range can be read on. */
+/* Call it after KV_COLD. done(owner) is called in a later event loop iteration; reading the range can then continue. */
 struct range_fetch *range_fetch_start(struct services *services, struct kv_range *range, void (*done)(void *owner),
                                       void *owner);
-/* Before the range ends, if done has not come: it won't. NULL is allowed. */
+/* Cancels a pending fetch, so that `done` is not called. Call it before kv_range_end. NULL is allowed. */
 void range_fetch_cancel(struct range_fetch *fetch);
 
 #endif

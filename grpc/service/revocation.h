@@ -12,14 +12,14 @@
 
 #include "grpc/service/services.h"
 
-/* The first value of a new call's `checked`. */
+/* The initial value of a new call's `checked`. */
 uint64_t revocation_revision(const struct services *services);
 
 /* If the call's credentials were revoked after the auth revision *checked, runs its on_cancel handler, ends it and
  * returns true. Otherwise advances *checked. Costs one comparison while users and roles stay the same. */
 bool revocation_end_call(struct services *services, struct call *call, uint64_t *checked);
 
-/* The same for every waiting Lock and Campaign, and every Observe. */
+/* Runs revocation_end_call on every waiting Lock and Campaign, and on every Observe. */
 void revocation_end_waiters(struct services *services, uint64_t checked);
 
 #endif

@@ -5,7 +5,7 @@
 #include "grpc/service/password.h"
 #include <openssl/evp.h>
 
-/* --- questions ---------------------------------------------------------------------------------------------------- */
+/* --- reads -------------------------------------------------------------------------------------------------------- */
 
 struct auth_call {
     struct core_request barrier;
@@ -43,7 +43,7 @@ static void cancelled(struct call *call, int reason)
     core_cancel(auth->services->core, &auth->barrier);
 }
 
-/* etcd sends these questions through its log; a read index gives the same answer. */
+/* Runs `answer` after a read barrier. etcd sends these reads through the Raft log; the result is the same. */
 static void ask(struct services *services, struct call *call, const ProtobufCMessage *request,
                 int (*answer)(struct auth_call *, const struct auth_who *, Etcdserverpb__ResponseHeader *))
 {
@@ -131,7 +131,7 @@ static void role_list(void *service, struct call *call, const ProtobufCMessage *
     ask(service, call, message, answer_role_list);
 }
 
-/* The role `root` is told to permit everything, whatever its row has. */
+/* The role `root` is reported as having all permissions, whatever its stored record says. */
 static int answer_role(struct auth_call *auth, const struct auth_who *who, Etcdserverpb__ResponseHeader *header)
 {
     const Etcdserverpb__AuthRoleGetRequest *request = (const Etcdserverpb__AuthRoleGetRequest *)auth->request;
@@ -197,7 +197,7 @@ CHANGE(role_delete, auth_role_delete)
 CHANGE(role_grant_permission, auth_role_grant_permission)
 CHANGE(role_revoke_permission, auth_role_revoke_permission)
 
-/* --- new passwords: hashed before they are proposed, so that no log has one --------------------------------------- */
+/* --- new passwords: hashed before the proposal, so that no WAL contains one --------------------------------------- */
 
 struct hashing {
     struct password_job *job;
@@ -281,7 +281,7 @@ static void propose_password(struct hashing *hashing, char *hash_text)
     service_propose(hashing->services, hashing->call, &internal, NULL);
 }
 
-/* Without a password the user has none that anybody could give, as in etcd. */
+/* An empty password is not hashed. As in etcd, the request's hashedPassword is used instead, even if it is empty. */
 static void user_change_password(void *service, struct call *call, const ProtobufCMessage *message)
 {
     const Etcdserverpb__AuthUserChangePasswordRequest *request =

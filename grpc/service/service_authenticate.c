@@ -1,9 +1,9 @@
 /* Auth.Authenticate: exchanges a password for a token. The password is verified here and never leaves this member. A
- * simple token is then replicated through the Raft log; a JWT is signed on the thread pool and needs no replication.
- * If users or roles changed in the meantime, the password is verified again.
+ * simple token is then replicated through the Raft log; a JWT is signed on the thread pool and needs no replication. If
+ * users or roles changed in the meantime, the password is verified again.
  *
- * A member that cannot serve (core_refusal) gives kedgectl a token without Raft, for its status or a snapshot. It goes by
- * the users that it knows, which are as old as the data that the token can read. */
+ * A member that cannot serve (core_refusal) gives kedgectl a token without Raft, for a status or a snapshot. It checks
+ * its local users, which are no staler than the data that the token can read. */
 #include "grpc/service/services.h"
 
 #include "base/check.h"
@@ -14,10 +14,10 @@
 #include <openssl/rand.h>
 #include <stdlib.h>
 
-/* A signature that is made by another thread, whether somebody still waits for it or not. */
+/* A JWT that is being signed on a worker thread. It can outlive its call. */
 struct signing {
     struct loop_work work;
-    struct authenticate_call *caller; /* NULL: it has left */
+    struct authenticate_call *caller; /* NULL once the call is canceled */
     size_t *work_count;
     const struct auth_signer *signer;
     struct auth_who who;
@@ -35,8 +35,8 @@ struct authenticate_call {
     struct services *services;
     char *name, *password;
     bool local;
-    uint64_t revision;          /* of auth, when the password was checked */
-    struct bytes password_hash; /* the user's at that revision */
+    uint64_t revision;          /* the auth revision at which the password was checked */
+    struct bytes password_hash; /* the user's hash at that revision */
 };
 
 static struct auth *users(const struct authenticate_call *a)
@@ -49,7 +49,7 @@ void service_wipe(char *secret)
     OPENSSL_cleanse(secret, strlen(secret));
 }
 
-/* A line a second at most: whoever guesses would fill the disk. */
+/* Logs at most one failure per second, so that password guessing cannot fill the disk. */
 static void tell_failure(struct authenticate_call *a, int error)
 {
     struct services *services = a->services;
@@ -140,7 +140,7 @@ static void assigned(struct core_request *request, int error, ProtobufCMessage *
     }
 }
 
-/* 16 letters, each as likely as the others; the entry's index makes the token unique. */
+/* Generates 16 uniformly random letters. The entry's index, appended later, makes the token unique. */
 static void make_prefix(char out[TOKEN_PREFIX_LETTERS + 1])
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";

@@ -11,7 +11,7 @@ struct cluster_call {
     uint64_t added; /* MemberAdd: the new member */
 };
 
-/* The five answers are alike: header, (the new member,) members. */
+/* All five responses have a header and the members. MemberAdd's also has the new member. */
 static void answer(struct services *services, struct call *call, uint64_t added)
 {
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
@@ -67,7 +67,7 @@ static struct cluster_call *begin(struct services *services, struct call *call)
     return state;
 }
 
-/* What came of starting it. */
+/* Fails the call if its operation could not start. */
 static void begun(struct call *call, int error)
 {
     if (error != 0) {
@@ -102,7 +102,7 @@ static void member_add(void *service, struct call *call, const ProtobufCMessage 
     begun(call, core_member_add(services->core, &state->request, texts, urls.count, request->islearner, &state->added));
 }
 
-/* etcd takes any texts here, and all of its members end when they come to connect. */
+/* Validates the URLs. etcd accepts any strings here, and then all of its members exit when they try to connect. */
 static void member_update(void *service, struct call *call, const ProtobufCMessage *message)
 {
     struct services *services = service;
@@ -146,7 +146,7 @@ static const struct call_route routes[] = {
 
 void service_cluster(struct services *services, struct server *server)
 {
-    /* answer() relies on it */
+    /* answer() uses MemberListResponse for the other response types too. */
     _Static_assert(sizeof(Etcdserverpb__MemberListResponse) == sizeof(Etcdserverpb__MemberPromoteResponse), "alike");
     access_route(services, server, routes, sizeof routes / sizeof routes[0], services);
 }

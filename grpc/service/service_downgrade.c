@@ -12,11 +12,11 @@ struct downgrade {
     struct call *call;
     struct services *services;
     const Etcdserverpb__DowngradeRequest *request;
-    int64_t major, minor; /* of the target */
+    int64_t major, minor; /* the target version */
     struct core_request barrier, write;
 };
 
-/* --- the answer --------------------------------------------------------------------------------------------------- */
+/* --- the response ------------------------------------------------------------------------------------------------- */
 
 static void reply(struct downgrade *d)
 {
@@ -58,7 +58,7 @@ static void write_info(struct downgrade *d, bool enabled)
     }
 }
 
-/* --- judging ------------------------------------------------------------------------------------------------------ */
+/* --- validation --------------------------------------------------------------------------------------------------- */
 
 static int judge(const struct downgrade *d)
 {
@@ -74,7 +74,7 @@ static int judge(const struct downgrade *d)
     return kv_downgrade(kv, &target) ? ERR_DOWNGRADE_IN_PROCESS : 0;
 }
 
-/* Without anything to cancel etcd answers as if there had been. */
+/* Like etcd, responds with success even if there is no downgrade to cancel. */
 static void cancel(struct downgrade *d)
 {
     const char *target;

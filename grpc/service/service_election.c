@@ -10,7 +10,7 @@ static struct bytes view(ProtobufCBinaryData data)
     return bytes_of(data.data, data.len);
 }
 
-/* --- what only who leads may do: a txn on condition that its key is still the one it was elected by --------------- */
+/* --- leader-only operations: a txn that requires the leader's key to be unchanged --------------------------------- */
 
 static void lead(struct lock_queue *c, Etcdserverpb__RequestOp *op, lock_queue_step *then)
 {
@@ -38,7 +38,7 @@ static void elected(struct lock_queue *c)
     lock_queue_reply(c, &response.base);
 }
 
-/* This session had stood with another proposal. */
+/* Continues after updating the value of a key that this session created in an earlier campaign. */
 static void proposed_anew(struct lock_queue *c, const ProtobufCMessage *response)
 {
     if (lock_queue_succeeded(response)) {
@@ -161,7 +161,7 @@ static void leader(void *service, struct call *call, const ProtobufCMessage *mes
     lock_queue_read(c, lock_queue_oldest(c), answer_leader);
 }
 
-/* --- Observe: the leader's key is followed until it is deleted, then the next one is looked for ------------------- */
+/* --- Observe: watches the leader's key until it is deleted, then finds the next leader ---------------------------- */
 
 static void find_leader(struct lock_queue *c);
 
@@ -176,7 +176,7 @@ static void tell(struct lock_queue *c, const Etcdserverpb__ResponseHeader *heade
 
 static void follow(struct lock_queue *c, ProtobufCBinaryData key, int64_t from);
 
-/* A response about the leader's key. */
+/* Handles events on the leader's key. */
 static void followed(struct local_watch *watch, const Etcdserverpb__WatchResponse *response)
 {
     struct lock_queue *c = container_of(watch, struct lock_queue, watch);
@@ -199,7 +199,7 @@ static void followed(struct local_watch *watch, const Etcdserverpb__WatchRespons
     }
 }
 
-/* Nobody led: the first key put under the prefix. */
+/* Handles events while there is no leader. The first key put under the prefix is the new leader's. */
 static void appeared(struct local_watch *watch, const Etcdserverpb__WatchResponse *response)
 {
     struct lock_queue *c = container_of(watch, struct lock_queue, watch);

@@ -40,7 +40,7 @@ static void check(void *service, struct call *call, const ProtobufCMessage *mess
     call_reply(call, &response.base);
 }
 
-/* --- who wants to hear of it -------------------------------------------------------------------------------------- */
+/* --- Health.Watch ------------------------------------------------------------------------------------------------- */
 
 struct health_watch {
     struct list node; /* of services.health */
@@ -74,7 +74,7 @@ static void watch(void *service, struct call *call, const ProtobufCMessage *mess
     tell(services, watch);
 }
 
-/* Of a client that reads nothing no more than a few of these wait: changes are seconds apart, and its ping times out. */
+/* Needs no backpressure: changes are seconds apart, and a client that does not read fails its keepalive ping. */
 void service_health_run(struct services *services)
 {
     bool now = serves(services);
@@ -91,9 +91,9 @@ void service_health_run(struct services *services)
     }
 }
 
-/* --- all of them -------------------------------------------------------------------------------------------------- */
+/* --- Health.List -------------------------------------------------------------------------------------------------- */
 
-/* All services that have a state: the whole server alone. */
+/* Lists only the service "", which is the whole server. */
 static void list(void *service, struct call *call, const ProtobufCMessage *message)
 {
     (void)message;

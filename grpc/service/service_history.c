@@ -9,7 +9,7 @@
 
 #define DEFAULT_LIMIT 50
 #define LIMIT_MAX 10000
-#define ROWS_A_TURN 16 /* a row may have to come from the disk */
+#define ROWS_A_TURN 16 /* small, because each record may need a disk read */
 
 struct history_call {
     struct service_task task;
@@ -17,9 +17,9 @@ struct history_call {
     struct call *call;
     struct kv_changes walk;
     size_t limit;
-    Kedgepb__Change **changes; /* in the call's arena; room for twice the limit */
+    Kedgepb__Change **changes; /* in the call's arena; capacity is twice the limit */
     size_t count;
-    int64_t floor; /* older ones are too many */
+    int64_t floor; /* changes below this revision are skipped */
     bool gathered, more;
     size_t completed;
 };
@@ -36,7 +36,7 @@ static void cancelled(struct call *call, int reason)
     end(call->state);
 }
 
-/* --- gathering the newest ----------------------------------------------------------------------------------------- */
+/* --- collecting the newest changes -------------------------------------------------------------------------------- */
 
 static int newer(const void *a, const void *b)
 {
@@ -78,9 +78,9 @@ static void take(void *arg, const struct kv_change *change)
     h->changes[h->count++] = message;
 }
 
-/* --- who and when ------------------------------------------------------------------------------------------------- */
+/* --- author and time ---------------------------------------------------------------------------------------------- */
 
-/* Of the value, or of the one that was deleted: then it may be the lease that ended. */
+/* The lease of the written value. For a deletion, the lease of the deleted value, whose expiry may be the cause. */
 static int64_t lease_behind(struct kv *kv, const Kedgepb__Change *change)
 {
     struct buffer row = {0};
@@ -100,7 +100,7 @@ static void complete(struct history_call *h, Kedgepb__Change *change)
     struct kv *kv = core_kv(h->services->core);
     change->lease = lease_behind(kv, change);
     change->time = kv_time_of(kv, change->revision);
-    if (author != NULL) { /* it may be forgotten before the answer is sent */
+    if (author != NULL) { /* copied, because the author may be evicted before the response is sent */
         change->user = arena_printf(&h->call->arena, "%s", author->user);
         change->common_name = arena_printf(&h->call->arena, "%s", author->name);
         change->address = arena_printf(&h->call->arena, "%s", author->address);
@@ -145,7 +145,7 @@ static void step(struct service_task *task)
     }
 }
 
-/* 0: how far the store had come then is not known any more. */
+/* The first revision after time_s, or 0 if the revision at that time is no longer known. */
 static int64_t first_since(struct kv *kv, int64_t time_s)
 {
     struct moment then;

@@ -125,7 +125,7 @@ static void compact_cancelled(struct call *call, int reason)
     core_cancel(wait->services->core, &wait->request);
 }
 
-/* physical: the answer waits until the deletes are in the store (mvcc.md "Compaction"). */
+/* For a physical compaction, the response waits until the backend has the deletes (mvcc.md "Compaction"). */
 static void wait_physical(struct service_write *write, ProtobufCMessage *message)
 {
     static const struct call_handler handler = {.on_cancel = compact_cancelled};

@@ -9,7 +9,7 @@ static void grant(void *service, struct call *call, const ProtobufCMessage *mess
 {
     struct services *services = service;
     Etcdserverpb__LeaseGrantRequest *request = (Etcdserverpb__LeaseGrantRequest *)message;
-    while (request->id == 0) { /* the server chooses; logs and traces of the call tell it too */
+    while (request->id == 0) { /* the server picks the ID; storing it here shows it in logs and traces */
         request->id = (int64_t)(core_next_id(services->core) & INT64_MAX);
     }
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
@@ -24,7 +24,7 @@ static void lease_revoke(void *service, struct call *call, const ProtobufCMessag
     service_propose(service, call, &internal, NULL);
 }
 
-/* --- questions ---------------------------------------------------------------------------------------------------- */
+/* --- reads -------------------------------------------------------------------------------------------------------- */
 
 struct lease_call {
     struct core_request barrier;
@@ -73,7 +73,7 @@ struct ttl_call {
     struct lease_permit permit;
     struct call *call;
     struct services *services;
-    bool known; /* error 0: the lease exists */
+    bool known; /* the lease exists */
 };
 
 static int permit_key(struct ttl_call *ttl, struct bytes key)
@@ -84,7 +84,8 @@ static int permit_key(struct ttl_call *ttl, struct bytes key)
                       : auth_permit(kv_auth(core_kv(ttl->services->core)), &who, AUTH_READ, key, (struct bytes){0});
 }
 
-/* The leader may have told keys that this member had not when it was asked about them. */
+/* Checks each returned key again, because the leader may report keys that this member's permission check did not
+ * see. */
 static void answer_time_to_live(struct lease_permit *permit, int error)
 {
     struct ttl_call *ttl = container_of(permit, struct ttl_call, permit);
@@ -177,11 +178,11 @@ struct keepalive_call {
     struct services *services;
     struct lease_permit permit;
     struct core_lease_call lease;
-    bool waiting; /* for an answer that is not known yet */
-    bool full;    /* the client doesn't take its answers */
+    bool waiting; /* a renewal is in progress */
+    bool full;    /* the client is not reading its responses */
 };
 
-/* The stream is read while an answer can be given at once and is taken. */
+/* Holds the stream's input while a renewal is in progress or the send queue is full. */
 static void keepalive_wait(struct keepalive_call *keepalive, bool waiting, bool full)
 {
     bool held = keepalive->waiting || keepalive->full;
@@ -223,7 +224,7 @@ static void keepalive_permitted(struct lease_permit *permit, int error)
 static void keepalive_message(struct call *call, const ProtobufCMessage *message)
 {
     struct keepalive_call *keepalive = call->state;
-    /* No other message comes before this one is answered. */
+    /* The stream is held until this message gets its response, so one core_lease_call is enough. */
     keepalive->lease = (struct core_lease_call){.done = keepalive_renewed,
                                                 .owner = keepalive,
                                                 .id = ((const Etcdserverpb__LeaseKeepAliveRequest *)message)->id,

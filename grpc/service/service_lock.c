@@ -12,7 +12,7 @@ static void reply(struct lock_queue *c, Etcdserverpb__ResponseHeader *header)
     lock_queue_reply(c, &response.base);
 }
 
-/* It is the own key's turn, if that is still there. */
+/* The wait is over. The contender holds the lock if its key still exists. */
 static void checked(struct lock_queue *c, const ProtobufCMessage *response)
 {
     if (lock_queue_found(response, 0) == NULL) {

@@ -8,18 +8,18 @@
 
 /* --- status ------------------------------------------------------------------------------------------------------- */
 
-/* Go's text form of the message, with the one space that its own tools compare after squeezing. */
+/* Go's text format of the message, with single spaces: etcd's tools collapse spaces before they compare it. */
 static const char *alarm_text(const Etcdserverpb__AlarmMember *alarm, struct arena *arena)
 {
     const ProtobufCEnumValue *value =
         protobuf_c_enum_descriptor_get_value(&etcdserverpb__alarm_type__descriptor, (int)alarm->alarm);
-    /* Any number may have been raised: proto3's enums are open. */
+    /* proto3 enums are open, so an alarm may have any number. */
     const char *type = value != NULL ? value->name : arena_printf(arena, "%d", (int)alarm->alarm);
     return alarm->memberid == 0 ? arena_printf(arena, "alarm:%s", type)
                                 : arena_printf(arena, "memberID:%" PRIu64 " alarm:%s", alarm->memberid, type);
 }
 
-/* What members have told their leader, in the words of the alarm that they would raise if they were needed. */
+/* Adds an error in the style of an alarm for each member that has reported a full disk to the leader. */
 static void full_disks(struct services *services, struct arena *arena, Etcdserverpb__StatusResponse *response)
 {
     size_t count;
@@ -85,8 +85,8 @@ static void status(void *service, struct call *call, const ProtobufCMessage *mes
 
 /* --- alarms ------------------------------------------------------------------------------------------------------- */
 
-/* A question too goes through the log in etcd; the answer is the same when it is asked after a read index, but the log
- * stays as it is (mvcc.md "What goes through raft": alarm, also GET). */
+/* Like etcd, sends even a GET through the Raft log, although a read index would give the same response (mvcc.md "What
+ * goes through raft"). */
 static void alarm_request(void *service, struct call *call, const ProtobufCMessage *message)
 {
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
@@ -190,8 +190,8 @@ static void hash_kv(void *service, struct call *call, const ProtobufCMessage *me
 
 /* --- defragment --------------------------------------------------------------------------------------------------- */
 
-/* Freed pages are reused and sparse leaves repacked all the time (storage.md "Defragmentation"); what is left to
- * do is to make the file smaller, which stops nobody. */
+/* Freed pages are reused and sparse leaves are repacked continuously (storage.md "Defragmentation"). This call only
+ * shrinks the file, and does not block other requests. */
 struct defragment_call {
     struct core_request request;
     struct call *call;

@@ -11,12 +11,12 @@ struct range_call {
     struct call *call;
     struct services *services;
     const Etcdserverpb__RangeRequest *request;
-    struct core_request barrier; /* of a get */
+    struct core_request barrier; /* for a single-key get */
     uint8_t head[RANGE_EDGE_MAX], tail[RANGE_EDGE_MAX];
     size_t head_len, tail_len, head_sent, tail_sent;
     bool kvs_done;
-    struct range_fetch *fetch; /* rows are on their way from the disk */
-    uint8_t *whole;            /* a small answer, as far as it is made */
+    struct range_fetch *fetch; /* non-NULL while records are being read from disk */
+    uint8_t *whole;            /* buffer of a small response; whole_made bytes are filled */
     size_t whole_len, whole_made;
 };
 
@@ -28,7 +28,7 @@ size_t range_head_encode(const struct core *core, int64_t revision, uint8_t *out
     size_t n = 2;
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         if (fields[i] != 0) {
-            out[n++] = (uint8_t)((i + 1) << 3); /* a varint */
+            out[n++] = (uint8_t)((i + 1) << 3); /* tag of field i + 1, a varint */
             n += varint_put(out + n, fields[i]);
         }
     }
@@ -51,7 +51,7 @@ size_t range_tail_encode(const struct kv_range *range, uint8_t *out)
     return n;
 }
 
-/* --- large answers ------------------------------------------------------------------------------------------------ */
+/* --- large responses ---------------------------------------------------------------------------------------------- */
 
 void range_fail_too_large(struct call *call, uint64_t length)
 {
@@ -98,7 +98,7 @@ static void source_end(struct call_source *source)
     kv_range_end(&range->range.range);
 }
 
-/* --- small ones --------------------------------------------------------------------------------------------------- */
+/* --- small responses ---------------------------------------------------------------------------------------------- */
 
 static void reply_whole(struct range_call *range)
 {
@@ -167,7 +167,7 @@ static void range_cancelled(struct call *call, int reason)
     }
 }
 
-/* --- a get -------------------------------------------------------------------------------------------------------- */
+/* --- single-key gets ---------------------------------------------------------------------------------------------- */
 
 static int who_asks(void *owner, struct auth_who *who)
 {
@@ -182,7 +182,7 @@ static int permit(struct range_call *range)
     return error != 0 ? error : kv_permit_range(core_kv(range->services->core), &who, range->request);
 }
 
-/* With the row of the one key, if it is there: the answer is made around it, where it lies. */
+/* Responds with one record, or none. kv_get left RANGE_EDGE_MAX bytes around it, so the response is built in place. */
 static void reply_one(struct range_call *range, struct bytes row)
 {
     struct core *core = range->services->core;
@@ -202,7 +202,7 @@ static void reply_one(struct range_call *range, struct bytes row)
     call_reply_encoded(range->call, bytes_of(answer, len), false);
 }
 
-/* False: it is not that simple. */
+/* The fast path for one key. Returns false if the request needs the general range path. */
 static bool get(struct range_call *range)
 {
     struct bytes row;

@@ -13,25 +13,25 @@
 #include "grpc/service/revocation.h"
 
 #define FIRST_CHUNK_ROWS 10
-#define STALL_MS 30000 /* a client that takes nothing for so long loses its pin (architecture.md "pin") */
+#define STALL_MS 30000 /* a client that reads nothing for this long loses its pin (architecture.md "pin") */
 
 struct stream_call {
     struct core_range range;
     struct service_task task;
-    struct loop_timer stall; /* set while the client has to take something first */
-    size_t stalled_bytes;    /* what was queued then */
+    struct loop_timer stall; /* runs while the stream waits for the client to read */
+    size_t stalled_bytes;    /* call_queued when the timer was set */
     struct call *call;
     struct services *services;
     uint64_t checked; /* for revocation_end_call */
-    uint64_t rows;    /* of the next chunk */
-    /* the chunk under way */
+    uint64_t rows;    /* maximum number of keys in the next chunk */
+    /* the chunk in progress */
     bool cutting, building, last;
     uint64_t chunk_rows, chunk_bytes;
     struct shared *chunk;
     size_t filled;
     uint64_t rows_left;
     bool open;
-    struct range_fetch *fetch; /* rows are on their way from the disk; the task waits for them */
+    struct range_fetch *fetch; /* non-NULL while the task waits for records from disk */
 };
 
 static void finish(struct stream_call *stream)
@@ -87,7 +87,7 @@ static void send_chunk(struct stream_call *stream)
     stream->building = false;
 }
 
-/* Decides what the next chunk holds. True: more slices are needed. */
+/* Decides which keys the next chunk holds. Returns true if that needs more slices. */
 static bool cut(struct stream_call *stream)
 {
     stream->cutting = true;
@@ -143,7 +143,7 @@ static void fill(struct stream_call *stream)
     }
 }
 
-/* The client has to take something first. */
+/* Starts the stall timer, because the send queue is full. */
 static void wait_for_client(struct stream_call *stream)
 {
     struct loop *loop = stream->services->loop;

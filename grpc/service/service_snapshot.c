@@ -9,16 +9,16 @@
 #include "grpc/service/revocation.h"
 #include <stdlib.h>
 
-/* Not in the call's arena: the feed may outlive the call. */
+/* Not allocated in the call's arena, because `feed` may outlive the call. */
 struct snapshot_call {
     struct snapshot_stream feed;
-    struct call *call; /* NULL: it is over */
+    struct call *call; /* NULL once the call has ended */
     struct services *services;
     uint64_t checked; /* for revocation_end_call */
     bool begun;
     uint64_t remaining, begun_ns;
     struct snapshot_chunk piece;
-    size_t sent; /* of its blobs */
+    size_t sent; /* number of the chunk's blobs that were sent */
 };
 
 /* --- messages ----------------------------------------------------------------------------------------------------- */
@@ -47,7 +47,7 @@ static void send_blob(struct snapshot_call *s, struct bytes blob, struct shared 
     snapshot_stream_progress(&s->feed);
 }
 
-/* The client has all of it. */
+/* Sends the checksum after the last blob, and ends the call. */
 static void send_checksum(struct snapshot_call *s)
 {
     struct call *call = s->call;
@@ -60,7 +60,7 @@ static void send_checksum(struct snapshot_call *s)
     call_finish(call, GRPC_OK, "");
 }
 
-/* False: it is not made yet. */
+/* Takes the next chunk. Returns false if it is not ready yet. */
 static bool next_piece(struct snapshot_call *s)
 {
     snapshot_chunk_free(&s->piece);
@@ -68,7 +68,7 @@ static bool next_piece(struct snapshot_call *s)
     return snapshot_stream_take(&s->feed, &s->piece);
 }
 
-/* As much as the stream has room for. */
+/* Sends blobs until the stream's send queue is full. */
 static void send_blobs(struct snapshot_call *s)
 {
     if (revocation_end_call(s->services, s->call, &s->checked)) {
@@ -90,7 +90,7 @@ static void send_blobs(struct snapshot_call *s)
     }
 }
 
-/* --- the feed ----------------------------------------------------------------------------------------------------- */
+/* --- snapshot_consumer callbacks ---------------------------------------------------------------------------------- */
 
 static struct snapshot_call *of_feed(struct snapshot_stream *feed)
 {
@@ -109,7 +109,7 @@ static void ready(struct snapshot_stream *feed)
     send_blobs(s);
 }
 
-/* The client will miss the rest, if it has begun. */
+/* Aborts the transfer, and logs a warning if it had started. Returns the call. */
 static struct call *break_off(struct snapshot_call *s, const char *why)
 {
     struct call *call = s->call;
@@ -160,7 +160,8 @@ void service_snapshot(void *service, struct call *call, const ProtobufCMessage *
     static const struct snapshot_consumer target = {.ready = ready, .failed = failed, .closed = closed};
     (void)message;
     struct services *services = service;
-    /* The others go on without this member, so its snapshot would lack their writes. Without a leader it may be all that is left. */
+    /* A degraded member's snapshot would lack the others' newer writes. Without a leader, it may be the only copy
+     * left. */
     if (core_degraded(services->core) && core_raft_status(services->core).leader != RAFT_NONE) {
         call_fail(call, ERR_MEMBER_FULL);
         return;

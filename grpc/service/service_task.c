@@ -23,12 +23,12 @@ bool service_tasks_run(struct services *services)
     while ((node = list_pop_front(&now)) != NULL) {
         struct service_task *task = container_of(node, struct service_task, node);
         list_push_back(&services->tasks, node);
-        task->run(task); /* may take itself out or be freed: it must not be touched any more */
+        task->run(task); /* may remove or free the task, so do not use it afterwards */
         if (loop_late(services->loop, LOOP_WORK_NS)) {
             break;
         }
     }
-    list_splice(&now, &services->tasks); /* those that had to wait go first */
+    list_splice(&now, &services->tasks); /* tasks that did not get to run go first next time */
     list_splice(&services->tasks, &now);
     return !list_empty(&services->tasks);
 }

@@ -9,22 +9,22 @@
 #include "kv/watch/watch.h"
 
 #define PULL_BYTES ((size_t)64 * 1024)
-#define JUDGE_AT_ONCE 1000 /* watchers */
+#define JUDGE_AT_ONCE 1000 /* watchers reauthorized per step */
 
 struct watch_call {
     struct service_watcher watcher;
     struct call *call;
     struct services *services;
     struct watch_stream *stream;
-    struct list node; /* in services->watching while there is something to pull and room for it */
+    struct list node; /* in services->watching while it has output and the call is writable */
     struct watch_out out;
     bool ready, held;
-    enum { DELAY_NONE, DELAY_RUNNING, DELAY_OVER } delay; /* by a failpoint */
+    enum { DELAY_NONE, DELAY_RUNNING, DELAY_OVER } delay; /* injected by a failpoint */
     struct loop_timer delay_timer;
 
-    struct list open;  /* in services->watches, or in services->to_reauthorize since users have changed */
-    size_t judge_left; /* of its watchers */
-    bool judged;       /* false: nothing is pulled */
+    struct list open;  /* in services->watches, or in services->to_reauthorize after an auth change */
+    size_t judge_left; /* watchers that remain to be reauthorized */
+    bool judged;       /* false during reauthorization; nothing is pulled then */
     uint64_t checked;  /* for revocation_end_call */
 };
 
@@ -110,14 +110,14 @@ static void pull(struct watch_call *watch)
     }
 }
 
-/* --- who may watch ------------------------------------------------------------------------------------------------ */
+/* --- authorization ------------------------------------------------------------------------------------------------ */
 
 static struct auth *users(const struct services *services)
 {
     return kv_auth(core_kv(services->core));
 }
 
-/* The words of a cancel_reason: the error as Go's gRPC prints it. */
+/* Formats a cancel_reason the way grpc-go prints an error. */
 static const char *reason_text(struct arena *arena, int error)
 {
     return arena_printf(arena, "rpc error: code = %s desc = %s", grpc_code_name(error_code(error)), error_text(error));
@@ -132,7 +132,7 @@ static int permit(struct watch_call *watch, struct bytes key, struct bytes range
     return error != 0 ? error : auth_permit(users(watch->services), &who, AUTH_READ, key, range_end);
 }
 
-/* Of a watcher that was allowed once: its token may be over by now, its user is still the same. */
+/* Reauthorizes an existing watcher. It uses the stream's known user, because the token may have expired. */
 static bool may_go_on(void *arg, struct bytes key, struct bytes range_end)
 {
     struct watch_call *watch = arg;
@@ -160,7 +160,7 @@ static void users_changed(struct services *services)
     }
 }
 
-/* Permissions that were revoked end what runs by them (etcd lets it go on). */
+/* Cancels the watchers whose permissions were revoked. etcd lets them continue. */
 static void judge_some(struct services *services)
 {
     users_changed(services);
@@ -180,7 +180,7 @@ static void judge_some(struct services *services)
     }
 }
 
-/* --- */
+/* --- the stream --------------------------------------------------------------------------------------------------- */
 
 bool service_watch_run(struct services *services)
 {
@@ -199,7 +199,7 @@ bool service_watch_run(struct services *services)
             break;
         }
     }
-    list_splice(&now, &services->watching); /* those that had to wait go first */
+    list_splice(&now, &services->watching); /* streams that were not served go first next time */
     list_splice(&services->watching, &now);
     return !list_empty(&services->watching) || !list_empty(&services->to_reauthorize);
 }
@@ -258,7 +258,7 @@ static void on_message(struct call *call, const ProtobufCMessage *message)
     default: /* etcd ignores a request without one of the three */
         break;
     }
-    arena_free(&call->message_arena); /* a watch may stand for days before another request comes */
+    arena_free(&call->message_arena); /* a stream may be idle for days before its next request */
     if (!watch->held && watch_stream_full(watch->stream)) {
         watch->held = true;
         call_hold(call);
@@ -289,7 +289,7 @@ void service_watch_fail(struct services *services, bool (*chosen)(const struct c
     }
 }
 
-/* Comes while the turn's output is written: the services' part of it is over. */
+/* Runs in the write phase, after the services' hook, so it must request another event loop iteration. */
 static void on_writable(struct call *call)
 {
     struct watch_call *watch = call->state;
@@ -306,7 +306,7 @@ static void on_cancel(struct call *call, int reason)
 static void open_watch(void *service, struct call *call)
 {
     static const struct call_handler handler = {
-        /* No on_half_close: a client that sends no more goes on receiving, as with etcd. */
+        /* No on_half_close: as in etcd, a client that stops sending keeps receiving events. */
         .on_message = on_message,
         .on_writable = on_writable,
         .on_cancel = on_cancel};
@@ -317,7 +317,7 @@ static void open_watch(void *service, struct call *call)
     list_init(&watch->node);
     watch->judged = true;
     watch->checked = revocation_revision(services);
-    /* A stream without watchers ends with its user too. A bad token is reported when a watcher is created, as in etcd. */
+    /* Identify the user now, so that revocation also ends a stream without watchers. create() reports a bad token. */
     struct auth_who who;
     (void)access_who(services, call, &who);
     list_push_back(&services->watches, &watch->open);

@@ -4,7 +4,7 @@
 #include "grpc/service/observe/write_record.h"
 #include "grpc/service/service_range.h"
 
-/* Most puts are answered with a header alone. */
+/* Fast path for a put response that has only a header, as most do. Returns false for any other response. */
 static bool reply_header(const struct service_write *write, const ProtobufCMessage *message)
 {
     const Etcdserverpb__PutResponse *response = (const Etcdserverpb__PutResponse *)message;
@@ -43,7 +43,8 @@ static void write_cancelled(struct call *call, int reason)
     core_cancel(write->services->core, &write->request);
 }
 
-/* What the client has sent goes into the log as it is, unless the service has made another request of it. */
+/* Returns the client's encoded request for reuse in the Raft entry, or no bytes if the service built another
+ * request. */
 static struct bytes as_sent(const struct call *call, const Etcdserverpb__InternalRaftRequest *internal)
 {
     const void *sent = call->request;

@@ -1,7 +1,7 @@
-/* The gRPC services of the client API, on top of the core. Each file grpc/service/service_*.c implements one
- * service. A method validates its request as etcd does, passes it to the core, and responds when the core is done.
+/* The gRPC services of the client API, on top of the core. Each file grpc/service/service_*.c implements one service. A
+ * method validates its request as etcd does, passes it to the core, and responds when the core is done.
  *
- * Thread: the core thread, which is also the event loop thread (--io-threads=0). */
+ * Thread: the core thread, which is also the event loop thread . */
 #ifndef GRPC_SERVICE_SERVICES_H
 #define GRPC_SERVICE_SERVICES_H
 
@@ -21,7 +21,7 @@ struct services {
     struct core *core;
     struct loop *loop;
     uint32_t max_txn_ops;        /* --max-txn-ops */
-    size_t max_request_bytes;    /* --max-request-bytes: RangeStream's chunks are steered to it */
+    size_t max_request_bytes;    /* --max-request-bytes; also the target size of RangeStream's chunks */
     uint32_t election_ms;        /* --election-timeout; 0 = 1000 */
     unsigned bcrypt_cost;        /* --bcrypt-cost; 0 = PASSWORD_COST */
     bool client_cert_auth_users; /* --client-cert-auth: without a token, the certificate names the user */
@@ -35,16 +35,16 @@ struct services {
 
     /* private */
     struct server *server;
-    struct stages stages; /* of writes */
+    struct stages stages; /* write latency by stage */
     struct access_routes *guarded_routes;
     struct access_bearer bearer;
-    uint64_t caught_up_client_id; /* call.alike of the last one whose token was not ahead of this member */
-    uint64_t auth_failure_logged_ms, auth_failures_unlogged; /* failures to authenticate */
+    uint64_t caught_up_client_id; /* call.alike of the last call whose token was not ahead of this member */
+    uint64_t auth_failure_logged_ms, auth_failures_unlogged; /* rate limit for logging failed logins */
     struct passwords *passwords;
     struct write_attribution *authors;
     struct loop_hook hook;
     struct loop_timer no_leader;      /* runs while there is no leader */
-    bool leaderless, long_leaderless; /* there is no leader; and has been none for long */
+    bool leaderless, long_leaderless; /* there is no leader; there has been none for NO_LEADER_PERIODS */
     int refusal;                      /* services_refusal in the last iteration */
     struct redirects redirects;
     bool starting;              /* the member is not ready: only status calls are served */
@@ -55,34 +55,34 @@ struct services {
     struct list watches;        /* all watch streams, except those in to_reauthorize */
     struct list to_reauthorize; /* watch streams to check again after an auth change */
     uint64_t watches_as_of;     /* the auth revision of that check; 0 = authentication was disabled */
-    struct list lock_queues;    /* of contest.node */
+    struct list lock_queues;    /* of lock_queue.node */
     bool stopping;
 };
 
-/* Registers all methods. `services` must outlive the server; core, loop and the limits are filled in. */
+/* Registers all methods. `services` must outlive the server. The caller has set core, loop and the limits. */
 void services_register(struct services *services, struct server *server);
-/* Before server_stop: calls that wait for others (locks, elections) end with ERR_STOPPED, as streams do then. */
+/* Call it before server_stop. Waiting lock and election calls fail with ERR_STOPPED, as streams do. */
 void services_stop(struct services *services);
 void services_close(struct services *services);
 void services_free(struct services *services); /* after server_free */
 
-/* For server_options: what etcd's interceptors check, in their order (grpc.md "Metadata and interceptors"). */
+/* For server_options.intercept: the checks of etcd's interceptors, in order (grpc.md "Metadata and interceptors"). */
 int services_intercept(void *owner, struct call *call);
 /* Validation that is expensive for a large request, namely a txn's. */
 int services_check(const void *owner, const ProtobufCMessage *request);
 
-/* Is this range one that a learner does not answer (ERR_NOT_SUPPORTED_FOR_LEARNER)? */
+/* Returns true if this member is a learner and must refuse the range (ERR_NOT_SUPPORTED_FOR_LEARNER). */
 bool services_refuse_learner(struct services *services, const Etcdserverpb__RangeRequest *range);
 
 struct watch_stream_info;
-/* The hub's ready callback (kv/watch/watch.h, watch_config.ready): passed on to who opened the stream. */
+/* The hub's ready callback (watch_config.ready in kv/watch/watch.h). It notifies the stream's service_watcher. */
 struct watch_stream;
 void service_watch_ready(struct watch_stream *stream, void *stream_arg);
 
-/* For server_options too: a call is over. */
+/* For server_options.observe: records a finished call in the metrics, logs and traces. */
 void services_observe(void *owner, const struct call *call, enum grpc_code code, struct bytes text, size_t sent_bytes);
 
-/* --- between the files of the services ---------------------------------------------------------------------------- */
+/* --- shared by the services' files -------------------------------------------------------------------------------- */
 
 /* Records when the call's request was committed (core_request.agreed_ns), for the log. */
 static inline void service_agreed(struct call *call, uint64_t at_ns)
@@ -96,9 +96,9 @@ struct service_task {
     struct list node;
     void (*run)(struct service_task *task);
 };
-void service_task_add(struct services *services, struct service_task *task); /* from anywhere in a turn */
-void service_task_remove(struct service_task *task);                         /* no effect if it is not added */
-bool service_tasks_run(struct services *services);                           /* true: there is more */
+void service_task_add(struct services *services, struct service_task *task); /* allowed in any loop phase */
+void service_task_remove(struct service_task *task);                         /* no effect if it was not added */
+bool service_tasks_run(struct services *services);                           /* true if tasks remain */
 
 /* Called each iteration. Cancels streams that require a leader once there has been none for a long time. */
 void service_watch_leader(struct services *services);
@@ -107,7 +107,7 @@ int services_refusal(const struct services *services);
 /* Called each iteration. Cancels those calls when the member stops serving. */
 void service_watch_refusal(struct services *services);
 
-/* The argument of a watch stream: its owner's, embedded. ready: there is something to pull, not now but soon. */
+/* Embedded in the owner of a watch stream. `ready` signals that there is output; pull it later, not in the callback. */
 struct service_watcher {
     void (*ready)(struct service_watcher *watcher);
 };

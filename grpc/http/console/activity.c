@@ -6,7 +6,7 @@
 
 struct merged_event {
     const Kedgepb__Event *event;
-    bool *seen; /* by each member */
+    bool *seen; /* indexed by member */
 };
 
 /* Takes the newest event that is left. at[i] is the number of member i's events that were taken. */

@@ -28,7 +28,7 @@ static bool has_expiry_warning(const Kedgepb__Overview *o, uint64_t member)
     return false;
 }
 
-/* The diagnosis decides what "soon" is. Its warning names a member, and holds for that member's next expiry. */
+/* The diagnosis decides what "soon" means. Its warning names a member, and applies to that member's next expiry. */
 static bool is_expiring(const struct page *p, const Kedgepb__MemberOverview *member, int64_t not_after)
 {
     for (size_t i = 0; i < member->said->n_certificates; i++) {

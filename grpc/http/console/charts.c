@@ -6,8 +6,8 @@
 #define POINTS 60
 #define WIDTH 590
 #define HEIGHT 200
-#define STEPS 4   /* of the vertical axis */
-#define COLOURS 7 /* .series-N in console.css */
+#define STEPS 4   /* divisions of the vertical axis */
+#define COLOURS 7 /* number of .series-N classes in console.css */
 #define NO_VALUE (-1.0)
 
 enum measure { WRITES, WRITE_LATENCY, SYNC_LATENCY };

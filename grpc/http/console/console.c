@@ -25,7 +25,7 @@ static void put(struct page *p, const char *markup)
     buffer_append(p->out, markup, strlen(markup));
 }
 
-/* Ends inside the top bar. `root` is the relative URL of the directory that has /status, which a proxy may have moved. */
+/* Stops inside the open <nav>. `root` is the relative URL of the directory of /status, which a proxy may have moved. */
 static void begin_document(struct page *p, const char *title, const char *root)
 {
     html(p,

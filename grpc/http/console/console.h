@@ -10,7 +10,7 @@
 struct arena;
 struct buffer;
 
-/* The overview has been diagnosed. can_log_in: this port serves the Authenticate route and accepts tokens. */
+/* The overview must be diagnosed already. can_log_in: this port serves the Authenticate route and accepts tokens. */
 void console_page(const Kedgepb__Overview *overview, bool can_log_in, struct buffer *out);
 void console_guide(struct buffer *out);
 

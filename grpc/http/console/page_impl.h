@@ -1,4 +1,4 @@
-/* What the sections of the console share. */
+/* Declarations that the console's sections share. */
 #ifndef GRPC_HTTP_CONSOLE_PAGE_IMPL_H
 #define GRPC_HTTP_CONSOLE_PAGE_IMPL_H
 
@@ -15,7 +15,7 @@ struct page {
     int64_t now_s;
 };
 
-/* Each state has a colour, an icon and a word, so that colour is never the only sign. */
+/* Each state has a color, an icon and a word, so that color is never the only indicator. */
 enum state { STATE_OK, STATE_WARNING, STATE_CRITICAL, STATE_NEUTRAL };
 
 /* --- markup.c ----------------------------------------------------------------------------------------------------- */
@@ -31,7 +31,7 @@ void html_badge(struct page *p, enum state state, const char *word);
 void html_bar(struct page *p, double fraction);
 void html_time(struct page *p, int64_t time_s); /* how long ago or from now, with the exact time as a tooltip */
 
-/* A panel ends with </section>. */
+/* Opens a panel. The caller closes it with </section>. */
 void html_panel(struct page *p, const char *id, const char *title, const char *subtitle);
 /* The headings end with NULL. One that begins with '>' is aligned right. */
 void html_table(struct page *p, const char *const *headings);

@@ -91,7 +91,7 @@ void section_storage(struct page *p)
 
 /* --- backups ------------------------------------------------------------------------------------------------------ */
 
-/* Members learn of a backup at different times, and with local directories each has its own. */
+/* Picks the member with the newest backup data. Members learn of a backup at different times, or have their own. */
 static const Kedgepb__MemberOverview *best_informed(const struct page *p)
 {
     const Kedgepb__MemberOverview *best = NULL;

@@ -7,7 +7,7 @@
 
 #define KEY_BYTES 1024
 
-/* Those with the highest score, in order. */
+/* The entries with the highest scores, in descending order. */
 struct best {
     struct arena *arena;
     size_t most;
@@ -18,7 +18,7 @@ struct best {
     size_t count;
 };
 
-/* A place for a new one; SIZE_MAX: it is not among the best. */
+/* Inserts a slot for this score and returns its index, or SIZE_MAX if the score is too low. */
 static size_t best_place(struct best *best, double score)
 {
     size_t at = best->count;

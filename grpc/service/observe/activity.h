@@ -10,7 +10,7 @@
 
 #define ACTIVITY_ROWS 50
 
-/* Fills clients and watches, at most `most` of each (up to ACTIVITY_ROWS). They lie in the arena. */
+/* Fills out->clients and out->watches, allocated in the arena, with at most `most` (up to ACTIVITY_ROWS) of each. */
 void activity_report(const struct services *services, struct arena *arena, size_t most, Kedgepb__ActivityResponse *out);
 
 #endif

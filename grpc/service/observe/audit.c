@@ -13,15 +13,15 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define KEY_BYTES 512    /* of each; a key may have a megabyte */
+#define KEY_BYTES 512    /* limit per key; a key may be a megabyte long */
 #define NAMED_BYTES 1024 /* "keys" gets no further key once it is this long */
 /* Cleanups and lease expiry go on while a strict log is not writable. Their records wait in this much memory. */
 #define BACKLOG_BYTES ((uint64_t)64 << 20)
 
 /* --- numbers and texts -------------------------------------------------------------------------------------------- */
 
-/* So much room is left in the buffer whenever one of these is called: constants and numbers need not look. What has any
- * length makes room for itself, and for this. */
+/* The buffer always has SLACK bytes free, so constants and numbers are appended without a capacity check. Code that
+ * appends text of arbitrary length must call make_room, which also restores the slack. */
 #define SLACK 512
 
 static inline void make_room(struct buffer *out, size_t len)
@@ -38,7 +38,7 @@ static inline void put(struct buffer *out, const void *text, size_t len)
 }
 #define put_constant(out, text) put(out, text, sizeof(text) - 1)
 
-/* Digits are written where they stay: to read back as a whole what was just written byte by byte stalls the processor. */
+/* Writes the digits in place. Copying them from a temporary right after byte-wise writes would stall the CPU. */
 static inline void put_number(struct buffer *out, uint64_t value)
 {
     size_t len = 1;
@@ -57,7 +57,7 @@ static inline void put_number(struct buffer *out, uint64_t value)
     }
 }
 
-/* Of 16 bytes, which the compiler looks at together. */
+/* Returns true if any byte needs escaping. It has no branches, so the compiler vectorizes it for 16 bytes. */
 static inline bool is_special(const uint8_t *text, size_t len)
 {
     uint8_t special = 0;
@@ -68,7 +68,7 @@ static inline bool is_special(const uint8_t *text, size_t len)
     return special != 0;
 }
 
-/* Most keys are plain, and then they stand as they are. */
+/* Returns true if the text needs no escaping, as is the case for most keys. */
 static bool is_plain(struct bytes text)
 {
     if (text.len < 16) {
@@ -104,13 +104,13 @@ static void put_field(struct buffer *out, const char *name, struct bytes text)
     }
 }
 
-/* --- who ---------------------------------------------------------------------------------------------------------- */
+/* --- clients ------------------------------------------------------------------------------------------------------ */
 
 struct audit_client {
     uint64_t mark; /* call_same_client */
     size_t key_len, fields_len;
     const char *fields; /* ,"user":"ann","from":"10.0.0.4:53122","agent":"grpc-go/1.82.0" */
-    char key[];         /* author_key's, and the fields behind it */
+    char key[];         /* the key from author_key, followed by the text of `fields` */
 };
 
 static void put_client(struct buffer *out, const char *user, struct bytes name, const char *address, struct bytes agent)
@@ -136,7 +136,7 @@ static struct audit_client *client_new(const struct call *call, struct bytes key
     return client;
 }
 
-/* Most calls find their client's text there. */
+/* Returns the client's formatted fields, which are usually cached. */
 static const struct audit_client *client_of(struct audit *audit, const struct call *call)
 {
     struct audit_client **slot = &audit->clients[call_client_slot(call, AUDIT_CLIENTS)];
@@ -181,8 +181,7 @@ static inline void begin_line(struct audit *audit, int64_t wall_ms)
     }
     audit->begin = audit->lines.len;
     make_room(&audit->lines, audit->start.len);
-    for (size_t ahead = SLACK - 192; ahead < SLACK;
-         ahead += 64) { /* the thread that writes lines had this memory last */
+    for (size_t ahead = SLACK - 192; ahead < SLACK; ahead += 64) { /* the writer thread last used this memory */
         __builtin_prefetch(audit->lines.data + audit->begin + ahead, 1);
     }
     put(&audit->lines, audit->start.data, audit->start.len);
@@ -210,7 +209,7 @@ static void put_method(struct audit *audit, const struct call *call)
     put_constant(&audit->lines, "\"");
 }
 
-/* Returns how many keys it shows. */
+/* Appends the keys that the request names. Returns how many it printed. */
 static size_t put_keys(struct buffer *out, const struct audit_named *named)
 {
     size_t shown = 0, begin = out->len;
@@ -236,7 +235,7 @@ static size_t put_keys(struct buffer *out, const struct audit_named *named)
     return shown;
 }
 
-/* Users, roles and members have names and ids. Their passwords are fields of other names. */
+/* Appends the name and ID fields of a user, role or member request. Password fields are never selected. */
 static void put_subject(struct buffer *out, const ProtobufCMessage *request)
 {
     static const char *const names[] = {"name", "user", "role"};
@@ -255,7 +254,7 @@ static void put_subject(struct buffer *out, const ProtobufCMessage *request)
     }
 }
 
-/* Its second part, in hexadecimal digits. */
+/* Appends the trace ID, which is the second part of the traceparent header. */
 static void put_trace(struct buffer *out, const struct call *call)
 {
     struct bytes header = call_metadata(call, "traceparent");
@@ -265,7 +264,7 @@ static void put_trace(struct buffer *out, const struct call *call)
     }
 }
 
-/* Where most of the time went. */
+/* Appends the call's duration and, from 1 ms on, its slowest stage. */
 static void put_times(struct buffer *out, const struct call *call, uint64_t answered_ns)
 {
     static const char *const stages[CALL_STAGES] = {
@@ -349,7 +348,7 @@ struct changed {
     int64_t wall_ms;
     const struct audit_named *named;
     size_t count;
-    bool as_named; /* all keys so far are those that "keys" shows */
+    bool as_named; /* the changed keys so far match those listed in "keys" */
 };
 
 static void put_author(struct audit *audit, const struct audit_write *write)
@@ -389,7 +388,7 @@ static void put_changed_key(void *arg, struct bytes key)
     put_text(out, key, KEY_BYTES);
 }
 
-/* Most writes change just the keys that they name, and those are not repeated. */
+/* Appends "changed", unless the write changed exactly the keys that it names, as most do. */
 static void put_changed(struct changed *changed)
 {
     writes_of_last_revision(changed->write->kv, compare_changed, changed);
@@ -416,7 +415,7 @@ void audit_write(struct audit *audit, const struct audit_write *write, int64_t w
     begin_line(audit, wall_ms);
     call != NULL ? put_method(audit, call) : put_field(out, "method", bytes_str(write->method));
     if (call == NULL || call->route->request != &etcdserverpb__txn_request__descriptor) {
-        named.operations = 0; /* the transaction behind a lock is not the client's */
+        named.operations = 0; /* a lock's internal txn is not the client's request */
     }
     bool all_shown = put_keys(out, &named) == named.count;
     if (write->request->lease_revoke != NULL) {

@@ -23,36 +23,36 @@ struct kv;
 
 enum {
     AUDIT_CLIENTS = 2048,
-    AUDIT_LINE_BYTES = 4096, /* no line is longer, so that one write to a pipe or a page of a file holds it whole */
-    AUDIT_MANY_BYTES = 192 << 10, /* lines are best written while the processor's cache still has them */
+    AUDIT_LINE_BYTES = 4096,      /* maximum line length, so that a line fits in one atomic pipe write or one page */
+    AUDIT_MANY_BYTES = 192 << 10, /* write lines at this size, while they are still in the CPU cache */
 };
 
 struct audit {
-    enum audit_level level; /* the owner's to set, as is `member` */
+    enum audit_level level; /* set by the owner, like `member` */
     const char *member;
-    /* Lines were added to an empty `lines`, or have become AUDIT_MANY_BYTES: take them soon. */
+    /* Called when `lines` becomes non-empty or reaches AUDIT_MANY_BYTES. The owner should take the lines soon. */
     void (*begun)(struct audit *audit);
 
     struct buffer lines;
-    uint64_t count;          /* of lines in it */
-    uint64_t end;            /* bytes of all lines ever made */
-    uint64_t longest_record; /* in bytes; a queue of lines needs this much extra room */
+    uint64_t count;          /* number of lines in `lines` */
+    uint64_t end;            /* total bytes of all lines so far */
+    uint64_t longest_record; /* in bytes; a queue of lines needs this much spare capacity */
 
     /* For audit_hold.h: */
-    bool strict;        /* the owner's to set: no change is answered before its line is safe */
+    bool strict;        /* set by the owner: a change gets its response only after its line is written */
     const char *broken; /* why the log is not writable, or NULL; while it is set, only changes are recorded */
     uint64_t safe;      /* the lines up to this value of `end` are written */
     uint64_t unmade;    /* the number of records that were omitted meanwhile */
-    struct list held;   /* answers that wait, in the order of their lines */
+    struct list held;   /* responses that wait for their lines, in order */
 
     /* private */
-    struct audit_client *clients[AUDIT_CLIENTS]; /* what all lines of a client have in common */
-    struct buffer key;                           /* of the client that is looked for */
-    struct buffer start;                         /* the same of all lines of a millisecond */
+    struct audit_client *clients[AUDIT_CLIENTS]; /* cache of each client's formatted fields */
+    struct buffer key;                           /* key of the client being looked up */
+    struct buffer start;                         /* the start of all lines in millisecond start_ms */
     int64_t start_ms;
-    const char *path; /* of the last call, and its last part */
+    const char *path; /* path of the last call; `method` is its last part */
     struct bytes method;
-    size_t begin; /* of the line that is being made, in `lines` */
+    size_t begin; /* offset in `lines` of the line being built */
 };
 
 /* The write that was just applied to `kv`. */

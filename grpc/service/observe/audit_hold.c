@@ -5,12 +5,12 @@
 #include "base/pb/pb.h"
 
 struct held {
-    struct call_ops ops; /* the call's, until there is an answer */
+    struct call_ops ops; /* the wrapper that replaces the call's ops until the service responds */
     const struct call_ops *transport;
     const struct services *services;
     struct call *call;
     struct list node;
-    uint64_t end; /* of its line */
+    uint64_t end; /* audit.end after the call's record */
     struct bytes answer;
 };
 

@@ -6,15 +6,15 @@
 
 #define AUDIT_KEYS_NAMED 8
 
-/* What a request names, in both branches of its transactions. */
+/* The keys that a request names, including those in both branches of a txn. */
 struct audit_named {
     struct {
         struct bytes key, end;
-    } keys[AUDIT_KEYS_NAMED]; /* the first ones */
+    } keys[AUDIT_KEYS_NAMED]; /* the first AUDIT_KEYS_NAMED of `count` */
     size_t count, operations;
     bool keyed; /* it is a Range, Put, DeleteRange or Txn */
     bool writes, deletes;
-    bool quiet; /* all that it can write lies under AUDIT_QUIET */
+    bool quiet; /* all keys that it can write are under AUDIT_QUIET */
 };
 
 /* Both fill `named` if they return true. `request` is NULL if the call ended before it was decoded. */

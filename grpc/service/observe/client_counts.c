@@ -33,7 +33,7 @@ void client_counts_begin(struct client_counts *counts, const struct call *call, 
     found->streams += call->route->kind != CALL_UNARY;
 }
 
-/* All of it; and from the moment in which it might be read. */
+/* Records a range's total duration, and its duration after the read barrier. */
 static void count_range(struct core_times *times, const struct call *call, bool good)
 {
     const uint64_t *at = call->stage_ns;
@@ -43,7 +43,7 @@ static void count_range(struct core_times *times, const struct call *call, bool 
     histogram_observe(&times->ranges[good], end - allowed);
 }
 
-/* A client that leaves, or whose time is over, and a server that stops are no failures of a stream. */
+/* Cancellation, an expired deadline and server shutdown do not count as stream failures. */
 static bool failed(enum grpc_code code)
 {
     return code == GRPC_INTERNAL || code == GRPC_RESOURCE_EXHAUSTED || code == GRPC_INVALID_ARGUMENT ||

@@ -9,8 +9,8 @@
 #include "grpc/call.h"
 #include "grpc/gateway_clients.h"
 
-/* Clients say by metadata which version they have. That is any text, and each has a row: what comes after so many
- * others counts as unknown. */
+/* The number of client-api-version values that get their own metrics. Clients can send any string, so further values
+ * count as "unknown". */
 #define CLIENT_VERSIONS 16
 
 struct client_counts {
@@ -18,21 +18,21 @@ struct client_counts {
         char name[32];
         uint64_t unary, streams;
     } versions[CLIENT_VERSIONS];                /* the first is "unknown" */
-    uint64_t watches_failed, keepalives_failed; /* streams that ended for what the client had sent */
+    uint64_t watches_failed, keepalives_failed; /* streams that failed because of the client's input */
     struct histogram events, per_event,
-        other_out; /* how long it took to send what a watch stream had; without events */
+        other_out; /* time to send watch output: per batch, per event, and without events */
     struct gateway_clients json_clients;
 };
 
 void client_counts_init(struct client_counts *counts);
-/* A call begins. version: data NULL = it has not said any. */
+/* Counts a new call. version.data is NULL if the client sent no version. */
 void client_counts_begin(struct client_counts *counts, const struct call *call, struct bytes version);
-/* A call is over. Reads go into times, where the core's own requests are. */
+/* Counts a finished call. The durations of ranges go into `times`, next to those of the core's own requests. */
 void client_counts_end(struct client_counts *counts, struct core_times *times, const struct call *call,
                        enum grpc_code code);
-/* A txn that only reads was answered with this error, or 0. */
+/* Records the duration of a read-only txn. `error` is 0 on success. */
 void client_counts_read_txn(struct core_times *times, const struct call *call, int error);
-/* A watch stream was given so many events, or other answers. */
+/* Records the time taken to send a watch stream's output, which contained `events` events (possibly 0). */
 void client_counts_sent(struct client_counts *counts, uint64_t events, uint64_t took_ns);
 
 #endif

@@ -11,12 +11,12 @@
 #include <stdlib.h>
 
 #define QUIET_MS 1000
-#define TEXT_BYTES 1024 /* of a request: a key alone may have a megabyte */
-#define STEP_NS 1000000 /* shorter ones are not worth a word */
+#define TEXT_BYTES 1024 /* limit for a request's text; a key alone may be a megabyte long */
+#define STEP_NS 1000000 /* shorter steps are not logged */
 #define MAX_STEPS 3
 #define TRACE_NS ((uint64_t)100000000)
 
-/* A call at its end. */
+/* A call that has just ended. */
 struct ended {
     const struct call *call;
     uint64_t end_ns, took_ns;
@@ -25,17 +25,17 @@ struct ended {
     size_t sent_bytes;
 };
 
-/* What is left of a call when its line is written, maybe a second after its end. */
+/* A copy of the call's data for its log line, which may be written a second after the call is freed. */
 struct slow_request {
     uint64_t took_ns;
     const char *method;    /* the route's path */
     const char *prefix;    /* "read-only range " */
-    const char *name;      /* of a change, as log entries have it: "put" */
-    const char *operation; /* as traces have it; NULL: it has none there */
+    const char *name;      /* a write's field name in the Raft entry: "put" */
+    const char *operation; /* the name in etcd's "trace" lines; NULL if it has none */
     char *detail;
     char *request, *error;
-    int64_t begun_us;      /* of the wall clock */
-    int64_t request_count; /* of operations; -1: it is none of the store's */
+    int64_t begun_us;      /* wall-clock time */
+    int64_t request_count; /* number of operations; -1 if it is not a KV request */
     char response[64], remote[64];
     size_t request_bytes, response_bytes;
     uint64_t answer_count;
@@ -53,7 +53,7 @@ static void free_request(struct slow_request *request)
     }
 }
 
-/* --- what it was -------------------------------------------------------------------------------------------------- */
+/* --- describing the request --------------------------------------------------------------------------------------- */
 
 static const Etcdserverpb__TxnRequest *as_txn(const ProtobufCMessage *message)
 {
@@ -72,7 +72,7 @@ static const char *prefix_of(const ProtobufCMessage *message)
     return is_range(message) ? "read-only range " : txn != NULL && kv_txn_read_only(txn) ? "read-only txn " : "";
 }
 
-/* The name that this change has in a log entry ("put"); NULL: it goes into none. */
+/* The request's field name in InternalRaftRequest ("put"), or NULL if it has none. */
 static const char *name_in_log(const ProtobufCMessage *message)
 {
     const ProtobufCMessageDescriptor *entry = &etcdserverpb__internal_raft_request__descriptor;
@@ -84,7 +84,7 @@ static const char *name_in_log(const ProtobufCMessage *message)
     return NULL;
 }
 
-/* Passwords, and their hashes, stand in no log. */
+/* Formats the request. Passwords and their hashes must never be logged. */
 static char *request_text(const ProtobufCMessage *message)
 {
     if (protobuf_c_message_descriptor_get_field_by_name(message->descriptor, "password") != NULL) {
@@ -93,10 +93,10 @@ static char *request_text(const ProtobufCMessage *message)
     struct buffer out = {0};
     pb_text(message, &out, TEXT_BYTES);
     buffer_printf(&out, "%c", 0);
-    return (char *)out.data; /* the heap's, as buffers are */
+    return (char *)out.data; /* the caller frees it */
 }
 
-/* As etcd counts. */
+/* The "request count" field, computed as in etcd. */
 static int64_t count_requests(const ProtobufCMessage *message)
 {
     const Etcdserverpb__TxnRequest *txn = as_txn(message);
@@ -109,7 +109,7 @@ static int64_t count_requests(const ProtobufCMessage *message)
     return is_range(message) || message->descriptor == &etcdserverpb__delete_range_request__descriptor ? 0 : -1;
 }
 
-/* --- what a trace says of it --------------------------------------------------------------------------------------- */
+/* --- the fields of a "trace" line --------------------------------------------------------------------------------- */
 
 static const char *operation_of(const ProtobufCMessage *message)
 {
@@ -146,7 +146,7 @@ static char *trace_detail(const struct call *call)
                       (long long)((const Etcdserverpb__CompactionRequest *)call->request)->revision);
     }
     buffer_printf(&out, "}%c", 0);
-    return (char *)out.data; /* the heap's, as buffers are */
+    return (char *)out.data; /* the caller frees it */
 }
 
 /* --- where the time went ------------------------------------------------------------------------------------------ */
@@ -159,8 +159,8 @@ static void add_step(struct slow_request *out, const char *name, uint64_t from_n
     }
 }
 
-/* etcd's names, where it has one. What failed before its turn spent all its time on the way there; a serializable read
- * asks nobody. */
+/* Uses etcd's step names where they exist. A request that failed before agreement spent all its time waiting for it. A
+ * serializable read has no agreement step. */
 static void add_steps(struct slow_request *out, const struct call *call, uint64_t end_ns)
 {
     const uint64_t *at = call->stage_ns;
@@ -262,7 +262,7 @@ static void quiet_over(struct loop_timer *timer)
     }
 }
 
-/* --- which -------------------------------------------------------------------------------------------------------- */
+/* --- choosing the requests to log --------------------------------------------------------------------------------- */
 
 static void consider(struct slow_line *line, const struct ended *e)
 {
@@ -284,7 +284,7 @@ static void consider(struct slow_line *line, const struct ended *e)
     }
 }
 
-/* Does it read or change the store? A compaction is answered when its deletes are done; it has a line of its own. */
+/* Returns true for a read or write. Compaction is excluded: it can wait for its deletes, and has its own log line. */
 static bool is_applied(const ProtobufCMessage *message)
 {
     return is_range(message) ||

@@ -12,27 +12,27 @@
 struct slow_request;
 
 struct slow_line {
-    uint64_t limit_ns; /* the owner's to fill: what takes longer is logged */
+    uint64_t limit_ns; /* set by the owner: slower requests are logged */
 
     /* private */
     struct loop *loop;
-    struct loop_timer quiet; /* runs after each line */
-    uint64_t others;         /* since the last line */
+    struct loop_timer quiet; /* runs after each line, and suppresses further ones */
+    uint64_t others;         /* slow requests since the last line */
     struct slow_request *slowest;
     void (*print)(const struct slow_line *line, const struct slow_request *request, uint64_t others);
 };
 
 struct slow {
-    struct slow_line apply; /* "apply request took too long": reads and changes of the store */
-    struct slow_line unary; /* "request stats": every call of one answer */
+    struct slow_line apply; /* "apply request took too long": reads and writes */
+    struct slow_line unary; /* "request stats": every unary call */
     struct slow_line trace; /* "trace": gets, puts, txns and compactions; its limit is fixed, as in etcd */
-    uint64_t applied;       /* how often apply's limit was passed */
+    uint64_t applied;       /* number of requests that exceeded apply.limit_ns */
 };
 
 void slow_init(struct slow *slow, struct loop *loop);
 /* For server_options.observe. */
 void slow_observe(struct slow *slow, const struct call *call, enum grpc_code code, struct bytes text,
                   size_t sent_bytes);
-void slow_close(struct slow *slow); /* tells what is left */
+void slow_close(struct slow *slow); /* logs the lines that are still pending */
 
 #endif

@@ -7,11 +7,11 @@
 #include "grpc/call.h"
 
 enum stage {
-    STAGE_WAIT,   /* for requests before it */
-    STAGE_LOG,    /* until it was in this member's own log; 0 if the others were quicker */
-    STAGE_AGREE,  /* from there until a quorum had it */
-    STAGE_APPLY,  /* until it was applied, and its answer made */
-    STAGE_ANSWER, /* until the answer was out */
+    STAGE_WAIT,   /* waiting for earlier requests */
+    STAGE_LOG,    /* writing to the local WAL; 0 if the other members formed a quorum first */
+    STAGE_AGREE,  /* from then until a quorum has the entry */
+    STAGE_APPLY,  /* applying the entry and building the response */
+    STAGE_ANSWER, /* sending the response */
     STAGE_COUNT,
 };
 extern const char *const stage_names[STAGE_COUNT];
@@ -19,13 +19,13 @@ extern const char *const stage_names[STAGE_COUNT];
 enum { STAGES_KEPT = 256 };
 
 struct stages {
-    uint32_t us[STAGE_COUNT][STAGES_KEPT]; /* rings */
+    uint32_t us[STAGE_COUNT][STAGES_KEPT]; /* one ring buffer of samples per stage */
     uint64_t count, seen;
 };
 
-/* A call is over. */
+/* Call it for every finished call. */
 void stages_observe(struct stages *stages, const struct call *call);
-/* So many percent of them took this in milliseconds, or less; 0 = nothing was written yet. */
+/* The given percentile of the stage's duration, in milliseconds. Returns 0 if there are no samples yet. */
 double stages_ms(const struct stages *stages, enum stage stage, unsigned percent);
 
 #endif

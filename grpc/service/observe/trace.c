@@ -9,7 +9,7 @@
 
 /* --- the caller's context ----------------------------------------------------------------------------------------- */
 
-/* Two digits each, lower case alone. */
+/* Decodes `count` bytes of two hex digits each. Only lower case is valid. */
 static bool read_hex(const uint8_t *text, uint8_t *out, size_t count)
 {
     static const char digits[] = "0123456789abcdef";
@@ -32,7 +32,7 @@ static bool all_zero(const uint8_t *bytes, size_t count)
     return i == count;
 }
 
-/* VERSION-TRACE-SPAN-FLAGS. Later versions may have more behind it. */
+/* The format is VERSION-TRACE-SPAN-FLAGS. Later versions may append more fields. */
 bool trace_parent_read(struct bytes header, struct trace_parent *out)
 {
     enum { TRACE = 3, SPAN = 36, FLAGS = 53, END = 55 };
@@ -55,7 +55,7 @@ struct traced {
     struct trace *trace;
     const struct call *call;
     uint8_t trace_id[16];
-    uint64_t since_1970_ns; /* at 0 of the monotonic clock */
+    uint64_t since_1970_ns; /* the Unix time at which the monotonic clock was 0 */
 };
 
 static ProtobufCBinaryData put_id(struct arena *arena, const void *id, size_t len)
@@ -64,7 +64,7 @@ static ProtobufCBinaryData put_id(struct arena *arena, const void *id, size_t le
     return (ProtobufCBinaryData){.len = len, .data = (uint8_t *)(uintptr_t)copy.data};
 }
 
-/* parent: 8 bytes, NULL = none. */
+/* `parent` is a span ID of 8 bytes, or NULL for a root span. */
 static Otlp__Span *add_span(const struct traced *traced, enum trace_scope scope, const uint8_t *parent,
                             uint64_t from_ns, uint64_t to_ns, struct arena **arena)
 {
@@ -81,7 +81,7 @@ static Otlp__Span *add_span(const struct traced *traced, enum trace_scope scope,
     return span;
 }
 
-/* One after another; what a call did not pass takes no time. */
+/* Adds consecutive spans for the call's stages. A stage that the call skipped gets no span. */
 static void add_stages(const struct traced *traced, const uint8_t *parent, uint64_t end_ns)
 {
     static const struct {
@@ -114,7 +114,7 @@ static Otlp__Event *event(struct arena *arena, const char *name, uint64_t at_ns)
     return event;
 }
 
-/* By which those who look for them in etcd's spans find them. */
+/* Adds the Raft events that etcd's spans have, under the same names, so that existing queries find them. */
 static void add_events(const struct traced *traced, Otlp__Span *span, struct arena *arena)
 {
     const uint64_t *at = traced->call->stage_ns;
@@ -141,7 +141,7 @@ static void add_inside(const struct traced *traced, const uint8_t *parent, uint6
     add_stages(traced, span->span_id.data, end_ns);
 }
 
-/* DEADLINE_EXCEEDED of DeadlineExceeded. */
+/* Converts "DeadlineExceeded" to "DEADLINE_EXCEEDED". */
 static char *shout(struct arena *arena, const char *name)
 {
     char *out = arena_alloc(arena, 2 * strlen(name) + 1), *end = out;
@@ -155,7 +155,7 @@ static char *shout(struct arena *arena, const char *name)
     return out;
 }
 
-/* Whose fault is it? As gRPC's instrumentation has it, a client's is none of the server's span. */
+/* Returns true for server errors. As in gRPC's instrumentation, client errors do not mark the span as failed. */
 static bool is_servers(enum grpc_code code)
 {
     return code == GRPC_UNKNOWN || code == GRPC_DEADLINE_EXCEEDED || code == GRPC_UNIMPLEMENTED ||

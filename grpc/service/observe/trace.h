@@ -12,19 +12,19 @@
 
 struct trace {
     struct trace_export *to; /* NULL = nothing is traced */
-    uint32_t per_million;    /* of the calls whose client says nothing about it */
+    uint32_t per_million;    /* sampling rate for calls without a traceparent header */
     struct random random;
 };
 
-/* Who called: the header traceparent, as the W3C's Trace Context has it. */
+/* The caller's context from the traceparent header (W3C Trace Context). */
 struct trace_parent {
     uint8_t trace_id[16], span_id[8];
     bool sampled;
 };
-/* False if this is none. */
+/* Returns false if the header is not a valid traceparent. */
 bool trace_parent_read(struct bytes header, struct trace_parent *out);
 
-/* trace_export_finish. */
+/* Like trace_export_finish, and returns true if tracing is disabled. */
 static inline bool trace_finish(struct trace *trace)
 {
     return trace->to == NULL || trace_export_finish(trace->to);

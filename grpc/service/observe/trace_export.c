@@ -7,14 +7,14 @@
 #include "grpc/service/observe/trace_variables.h"
 #include <stdlib.h>
 
-/* As etcd's: a batch goes out when it is full, or has waited so long; so many spans wait at most. */
+/* As in etcd, a batch is sent when it is full or BATCH_MS old, and at most QUEUE_BATCHES batches are kept. */
 #define BATCH_SPANS 512
 #define BATCH_MS 5000
 #define QUEUE_BATCHES 4
 
 #define SEND_MS 10000
 #define FINISH_MS 3000
-#define QUIET_MS 60000 /* between two lines about a collector that takes nothing */
+#define QUIET_MS 60000 /* minimum interval between warnings about failed exports */
 
 struct batch {
     struct list node;
@@ -38,7 +38,7 @@ struct trace_export {
     struct loop_timer due, over;
     struct trace_export_counts counts;
     uint64_t told_ms, finish_ms;
-    bool unreachable; /* since a batch was sent the last time */
+    bool unreachable; /* a connection attempt failed since the last successful export */
 };
 
 static size_t batch_spans(const struct batch *batch)
@@ -54,7 +54,7 @@ static void batch_free(struct batch *batch)
     }
 }
 
-/* --- what is sent ------------------------------------------------------------------------------------------------- */
+/* --- the export request ------------------------------------------------------------------------------------------- */
 
 static Otlp__Attribute *text_attribute(struct arena *arena, const char *key, const char *text)
 {
@@ -96,7 +96,7 @@ static void send_message(struct trace_export *e, struct client_call *call, struc
     client_half_close(call);
 }
 
-/* --- one batch after another -------------------------------------------------------------------------------------- */
+/* --- sending batches, one at a time ------------------------------------------------------------------------------- */
 
 static void send_next(struct trace_export *e);
 
@@ -179,7 +179,7 @@ Otlp__Span *trace_export_span(struct trace_export *e, enum trace_scope scope, st
     return span;
 }
 
-/* --- from beginning to end ---------------------------------------------------------------------------------------- */
+/* --- setup and shutdown ------------------------------------------------------------------------------------------- */
 
 static void not_reached(void *owner, struct client *client, uint64_t since_ms)
 {
@@ -191,7 +191,7 @@ static void not_reached(void *owner, struct client *client, uint64_t since_ms)
 
 static void time_over(struct loop_timer *timer)
 {
-    (void)timer; /* the turn that follows asks again */
+    (void)timer; /* only wakes the loop, so that trace_export_finish is called again */
 }
 
 static void read_variable(struct trace_export *e, enum trace_variable variable, const char *text,

@@ -13,26 +13,26 @@ struct trace_export_options {
     const char *address;  /* "localhost:4317", in plain text */
     const char *service;  /* service.name */
     const char *instance; /* service.instance.id; "" = none */
-    /* What OpenTelemetry's own variables have, as KEY=VALUE,...; NULL = nothing. */
-    const char *attributes; /* about the service, besides these two */
-    const char *headers;    /* sent along: a collector's token */
+    /* The values of OpenTelemetry's environment variables, as KEY=VALUE,...; NULL = not set. */
+    const char *attributes; /* resource attributes in addition to `service` and `instance` */
+    const char *headers;    /* sent with each export, for example a collector's token */
 };
 
-/* Spans of calls, and those of what is done inside of them: two scopes, as etcd has them. */
+/* As in etcd, the spans of calls and the spans of the work inside them have separate instrumentation scopes. */
 enum trace_scope { TRACE_CALLS, TRACE_INSIDE, TRACE_SCOPES };
 
 struct trace_export_counts {
     uint64_t sent, dropped;
 };
 
-/* The texts must outlive it. */
+/* The strings in `options` must outlive the exporter. */
 struct trace_export *trace_export_new(struct loop *loop, const struct trace_export_options *options);
 void trace_export_free(struct trace_export *e);
 
-/* A new span for the caller to fill at once, with what lies in *arena. NULL: there is no room for it. */
+/* Returns a new span, which the caller must fill immediately, allocating from *arena. NULL if the queue is full. */
 Otlp__Span *trace_export_span(struct trace_export *e, enum trace_scope scope, struct arena **arena);
-/* The server stops: what waits goes out now. True: it is over, the collector can't be reached, or it has had its time (three
- * seconds). Until then the loop is woken when there is news. */
+/* Flushes the queued spans at shutdown. Returns true once they are sent, the collector is unreachable, or 3 s have
+ * passed. Until then, call it in each event loop iteration; the exporter wakes the loop when something changes. */
 bool trace_export_finish(struct trace_export *e);
 struct trace_export_counts trace_export_counts(const struct trace_export *e);
 

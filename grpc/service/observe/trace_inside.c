@@ -5,8 +5,8 @@
 #include "base/pb/pb.h"
 #include "kv/kv.h"
 
-#define ATTRIBUTES 12 /* that a span may have */
-#define KEY_BYTES 256 /* of a key are told */
+#define ATTRIBUTES 12 /* maximum number per span */
+#define KEY_BYTES 256 /* longer keys are truncated */
 
 /* --- attributes --------------------------------------------------------------------------------------------------- */
 
@@ -25,7 +25,8 @@ static Otlp__Value *add(Otlp__Span *span, struct arena *arena, const char *key)
     return attribute->value;
 }
 
-/* A string has to be UTF-8, or the collector refuses all of it; keys need not be. */
+/* Replaces invalid bytes with '?'. Keys need not be UTF-8, but one invalid string makes the collector reject the
+ * batch. */
 void trace_attribute_text(Otlp__Span *span, struct arena *arena, const char *key, struct bytes text)
 {
     Otlp__Value *value = add(span, arena, key);
@@ -86,7 +87,7 @@ static void tell_delete(const ProtobufCMessage *message, Otlp__Span *span, struc
     trace_attribute_text(span, arena, "range_end", of(request->range_end));
 }
 
-/* What stands first in a txn says most of what it is for. */
+/* Returns the key, type and lease of the txn's first success operation, which usually shows the txn's purpose. */
 static struct bytes first_operation(const Etcdserverpb__TxnRequest *txn, const char **type, int64_t *lease)
 {
     const Etcdserverpb__RequestOp *op = txn->n_success == 0 ? NULL : txn->success[0];

@@ -4,7 +4,7 @@
 
 #include "grpc/service/observe/trace_export.h"
 
-/* Fills name and attributes. False: etcd has no span for such a request. */
+/* Sets the span's name and attributes. Returns false if etcd has no span for this type of request. */
 bool trace_inside(const ProtobufCMessage *request, Otlp__Span *span, struct arena *arena);
 
 void trace_attribute_text(Otlp__Span *span, struct arena *arena, const char *key, struct bytes text);

@@ -97,7 +97,7 @@ static void step(struct service_task *task)
 void usage_begin(struct usage *u)
 {
     kedgepb__usage_group__init(&u->all);
-    keymap_init(&u->by_name, u->services->loop->now_ns); /* whoever names keys must not know it */
+    keymap_init(&u->by_name, u->services->loop->now_ns); /* a hash seed that clients cannot predict */
     kv_usage_begin(&u->walk, u->prefix, u->depth);
     u->task.run = step;
     service_task_add(u->services, &u->task);

@@ -6,17 +6,17 @@
 #include "grpc/insight.pb-c.h"
 #include "grpc/service/services.h"
 
-struct usage_group; /* its message is first */
+struct usage_group; /* starts with its Kedgepb__UsageGroup */
 
 struct usage {
     struct services *services;
-    struct arena *arena; /* groups and their names lie there; it must outlive them */
-    struct bytes prefix; /* lives until done */
-    unsigned depth;      /* as kv_usage_begin has it */
-    /* All are there; or too_many, and then they are of no use. May free the usage. */
+    struct arena *arena; /* holds the groups and their names */
+    struct bytes prefix; /* must stay valid until `done` */
+    unsigned depth;      /* see kv_usage_begin */
+    /* Called when the walk ends. If too_many is true, the groups are incomplete. It may free the struct. */
     void (*done)(struct usage *usage, bool too_many);
 
-    Kedgepb__UsageGroup **groups; /* out */
+    Kedgepb__UsageGroup **groups; /* the result */
     size_t count;
     Kedgepb__UsageGroup all;
 
@@ -29,9 +29,9 @@ struct usage {
 
 #define USAGE_GROUPS_MAX 100000
 
-void usage_begin(struct usage *usage);  /* with the first five fields set, the rest zeroed */
+void usage_begin(struct usage *usage);  /* set the first five fields and zero the rest first */
 void usage_cancel(struct usage *usage); /* no effect after done */
-/* The largest first. Groups whose keys were all deleted are kept only in the order by writes. */
+/* Sorts in descending order. Groups whose keys were all deleted are dropped, unless the order is by writes. */
 void usage_sort(struct usage *usage, Kedgepb__UsageRequest__Order order);
 
 #endif

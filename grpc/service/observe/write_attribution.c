@@ -10,13 +10,13 @@
 #define KEY_BYTES 2048 /* far more than is shown of a client */
 #define DOUBTS 65536
 #define CLUSTER UINT32_MAX /* the number of AUTHOR_CLUSTER */
-#define RECENT 512         /* connections whose author is found without a search */
+#define RECENT 512         /* cache slots that map a connection to its author */
 
 const struct author AUTHOR_CLUSTER = {.user = "", .name = "", .address = "cluster", .agent = ""};
 
 struct note {
     int64_t revision;
-    uint32_t author; /* its number */
+    uint32_t author; /* the author's number */
 };
 
 /* A request that was canceled or timed out, and may still be applied. */
@@ -39,12 +39,12 @@ struct recent {
 };
 
 struct write_attribution {
-    struct note *notes; /* a ring, ascending by revision; it grows as it is needed, then the oldest is overwritten */
+    struct note *notes; /* a ring in revision order; grows to REVISIONS, then overwrites the oldest */
     size_t capacity;
-    uint64_t count;              /* ever */
-    struct doubt doubts[DOUBTS]; /* by request id, which counts up */
+    uint64_t count;              /* total number ever added */
+    struct doubt doubts[DOUBTS]; /* indexed by request ID modulo DOUBTS; IDs increase */
     struct keymap by_key;
-    struct known *known[AUTHORS]; /* by number: the oldest goes */
+    struct known *known[AUTHORS]; /* indexed by number modulo AUTHORS, which evicts the oldest */
     struct recent recent[RECENT]; /* by call_client_slot */
     struct buffer key;            /* of the client being looked up */
     uint32_t numbers;

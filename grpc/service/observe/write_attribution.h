@@ -21,9 +21,9 @@ extern const struct author AUTHOR_CLUSTER;
 
 /* What is known about a request that was applied after its call had ended. */
 struct late_write {
-    const char *method;          /* NULL if the request was not noted, or is forgotten */
-    const struct author *author; /* NULL then too, and if too many other clients have written since */
-    bool forgotten;              /* a newer request has taken its place */
+    const char *method;          /* NULL if the request was not recorded, or was evicted */
+    const struct author *author; /* NULL likewise, or if the author was evicted by newer clients */
+    bool forgotten;              /* a newer request has evicted it */
 };
 
 struct write_attribution;
@@ -36,7 +36,7 @@ void write_attribution_expiry(struct write_attribution *authors, int64_t revisio
 /* Notes the author of a request that may be applied after its call has ended. `method` must be a constant. */
 void write_attribution_doubt(struct write_attribution *authors, uint64_t request_id, const struct call *call,
                              const char *method);
-/* Notes that such a request has created this revision. */
+/* Records that a request from write_attribution_doubt created this revision, and returns what is known about it. */
 struct late_write write_attribution_late(struct write_attribution *authors, uint64_t request_id, int64_t revision);
 
 /* NULL if the revision was not noted, or its author is forgotten. */
