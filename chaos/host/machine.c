@@ -100,7 +100,7 @@ static int carry_out(struct machine *m, struct core_job *job)
     if (job->kind == CORE_INSTALL || job->kind == CORE_WORK) {
         return job->kind == CORE_INSTALL ? install(m, &job->install) : job->work.run(job->work.arg);
     }
-    const int error = volume_backend_job(&m->volume.backend, job);
+    const int error = backend_job_run(&m->volume.backend, job);
     if (job->kind == CORE_PLACE) {
         m->volume.fault = BACKEND_SOUND;
         refresh_spare(m);

@@ -98,7 +98,7 @@ static int carry_out_backend_job(struct sim_member *m, struct core_job *job)
     if (job->kind == CORE_PLACE) {
         sim_snapshot_place(m, job->install.at);
     }
-    int error = volume_backend_job(&m->backend, job);
+    int error = backend_job_run(&m->backend, job);
     if (error != 0) {
         sim_fail(m->sim, "store job %d failed: %s", (int)job->kind, error_name(error));
     }

@@ -59,7 +59,7 @@ static int commit(struct backend *backend, const struct backend_batch *batch)
     return error;
 }
 
-int volume_backend_job(struct backend **backend, struct core_job *job)
+int backend_job_run(struct backend **backend, struct core_job *job)
 {
     switch (job->kind) {
     case CORE_COMMIT:

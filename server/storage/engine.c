@@ -190,7 +190,7 @@ static int carry_out_backend_job(struct engine *engine, struct core_job *job)
 {
     int error = job->kind == CORE_PLACE ? name_backend(engine, &job->install) : 0;
     uint64_t begun_ns = clock_monotonic_ns();
-    error = error != 0 ? error : volume_backend_job(&engine->backend, job);
+    error = error != 0 ? error : backend_job_run(&engine->backend, job);
     if (job->kind == CORE_COMMIT && error == 0) {
         histogram_observe(&engine->commits, clock_monotonic_ns() - begun_ns);
         defragment_committed(&engine->defragment, &job->commit);

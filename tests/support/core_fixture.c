@@ -102,7 +102,7 @@ static int carry_out_backend_job(struct core_fixture *bed, struct core_job *job)
         bed->repacks += job->kind == CORE_REPACK;
         break;
     }
-    return volume_backend_job(&bed->backend, job);
+    return backend_job_run(&bed->backend, job);
 }
 
 static int install(struct core_fixture *bed, struct core_install *job)
