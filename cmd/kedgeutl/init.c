@@ -6,6 +6,7 @@
 #include "cmd/kedgeutl/init_config.h"
 #include "snapshot/s3/object_url.h"
 #include "snapshot/stream/age.h"
+#include "base/text/shell.h"
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
@@ -189,7 +190,7 @@ static const char *host_of(const struct init_member *member)
 /* Returns a path under the root directory, quoted for a shell. */
 static const char *shown(const struct init *init, const char *path)
 {
-    return init_shell_word(init->arena, arena_printf(init->arena, "%s/%s", init->root, path));
+    return shell_quote(init->arena, arena_printf(init->arena, "%s/%s", init->root, path));
 }
 
 /* Prints the command that copies `parent`/NAME to the member's host. */
@@ -281,7 +282,7 @@ static void print_created(const struct init *init, const struct init_settings *s
         }
     } else {
         printf("\nCopy each member's directory to its host, and start the member there:\n  kedge --config-file %s\n",
-               init_shell_word(init->arena, arena_printf(init->arena, "%s/kedge.yaml", settings->config_dir)));
+               shell_quote(init->arena, arena_printf(init->arena, "%s/kedge.yaml", settings->config_dir)));
     }
     printf("\nCheck the cluster:\n");
     print_source(init, "admin/env");
@@ -289,7 +290,7 @@ static void print_created(const struct init *init, const struct init_settings *s
     printf("\nThe file " INIT_BOOTSTRAP_FILE " lets a member bootstrap the cluster. If you copy a member's directory\n"
            "again later, leave it out (tar --exclude=pending).\n");
     printf("\nRenew the certificates before %s:\n  kedgeutl init %s --renew\n",
-           init_ca_issued_expiry(&init->ca, init->arena), init_shell_word(init->arena, init->root));
+           init_ca_issued_expiry(&init->ca, init->arena), shell_quote(init->arena, init->root));
 }
 
 /* --- the three modes ---------------------------------------------------------------------------------------------- */
@@ -410,7 +411,7 @@ static const char *add(struct init *init, const struct init_shared *shared)
         return error;
     }
     warn_about_members(&init->members);
-    const char *peer_url = init_shell_word(arena, member->peer_urls.items[0].text);
+    const char *peer_url = shell_quote(arena, member->peer_urls.items[0].text);
     printf("Wrote %s, with the settings of %s. Its certificate is valid until %s.\n", shown(init, directory),
            init->members.items[0].name, init_ca_issued_expiry(&init->ca, arena));
     printf("\nAdd the member. This command keeps running until the member is a voter:\n"

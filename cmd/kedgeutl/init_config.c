@@ -7,6 +7,7 @@
 #include "cmd/kedgeutl/init_ca.h"
 #include "server/config/yaml.h"
 #include "snapshot/s3/object_url.h"
+#include "base/text/shell.h"
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -22,19 +23,6 @@ static const char *finish(struct arena *arena, struct buffer *text)
     const char *copy = arena_printf(arena, "%.*s", (int)text->len, text->len == 0 ? "" : (const char *)text->data);
     buffer_free(text);
     return copy;
-}
-
-const char *init_shell_word(struct arena *arena, const char *text)
-{
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,=@";
-    if (*text != '\0' && text[strspn(text, plain)] == '\0') {
-        return text;
-    }
-    struct buffer word = {0};
-    for (const char *p = text; *p != '\0'; p++) {
-        buffer_append(&word, *p == '\'' ? "'\\''" : p, *p == '\'' ? 4 : 1);
-    }
-    return arena_printf(arena, "'%s'", finish(arena, &word));
 }
 
 static bool uses_unit(const char *yaml)
@@ -63,7 +51,7 @@ static const char *environment_file(struct arena *arena, const struct init_setti
 {
     const char *credentials = "\n# Credentials for the backup bucket.\n#AWS_ACCESS_KEY_ID=\n#AWS_SECRET_ACCESS_KEY=\n";
     return arena_printf(arena, "# The environment of kedge.service.\nETCD_CONFIG_FILE=%s\n%s",
-                        init_shell_word(arena, arena_printf(arena, "%s/kedge.yaml", settings->config_dir)),
+                        shell_quote(arena, arena_printf(arena, "%s/kedge.yaml", settings->config_dir)),
                         object_url_is_remote(settings->backup_dir) ? credentials : "");
 }
 
@@ -135,12 +123,12 @@ const char *init_config_client(struct arena *arena, const struct init_members *m
     for (size_t i = 0; i < members->count; i++) {
         buffer_printf(&endpoints, "%s%s", i == 0 ? "" : ",", members->items[i].client_urls.items[0].text);
     }
-    const char *word = init_shell_word(arena, directory);
+    const char *word = shell_quote(arena, directory);
     return arena_printf(arena,
                         "# Source this file to point kedgectl and etcdctl at the cluster.\n"
                         "export ETCDCTL_ENDPOINTS=%s\nexport ETCDCTL_CACERT=%s/ca.crt\n"
                         "export ETCDCTL_CERT=%s/client.crt\nexport ETCDCTL_KEY=%s/client.key\n",
-                        init_shell_word(arena, finish(arena, &endpoints)), word, word, word);
+                        shell_quote(arena, finish(arena, &endpoints)), word, word, word);
 }
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */

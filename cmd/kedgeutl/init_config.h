@@ -39,7 +39,5 @@ const char *init_config_parse(struct arena *arena, struct bytes text, struct ini
 const char *init_config_load(struct arena *arena, const char *root, struct init_members *members,
                              struct init_shared *shared);
 
-/* The text as one word for a POSIX shell. */
-const char *init_shell_word(struct arena *arena, const char *text);
 
 #endif

@@ -9,6 +9,7 @@
 #include "core/member/replay.h"
 #include "kv/recovery/backend_meta.h"
 #include "raft/wal/wal_salvage.h"
+#include "base/text/shell.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -247,7 +248,7 @@ bool member_files_warn_if_lagging(struct arena *arena, const char *path)
                 "Warning: %s ends at index %" PRIu64 ", but the member's WAL continues to index %" PRIu64
                 ". To include those writes, name the data directory: kedgeutl snapshot restore %s, or the same with "
                 "open or diff.\n",
-                path, r.index, r.wal_end, init_shell_word(arena, directory));
+                path, r.index, r.wal_end, shell_quote(arena, directory));
     }
     close_both(&r);
     return lags;

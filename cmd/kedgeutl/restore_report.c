@@ -2,22 +2,16 @@
 #include "cmd/kedgeutl/restore_report.h"
 
 #include "base/text/redact.h"
+#include "base/text/shell.h"
 #include <inttypes.h>
 #include <stdio.h>
 
 /* Appends a word, quoted for a shell if needed. */
 static void append_word(struct buffer *out, const char *word)
 {
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=:,./@%";
-    if (*word != '\0' && word[strspn(word, plain)] == '\0') {
-        buffer_printf(out, " %s", word);
-        return;
-    }
-    buffer_printf(out, " '");
-    for (const char *p = word; *p != '\0'; p++) {
-        buffer_printf(out, *p == '\'' ? "'\\''" : "%c", *p);
-    }
-    buffer_printf(out, "'");
+    struct arena arena = {0};
+    buffer_printf(out, " %s", shell_quote(&arena, word));
+    arena_free(&arena);
 }
 
 static void append_flag(struct buffer *out, const char *name, const char *value)

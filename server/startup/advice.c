@@ -2,24 +2,8 @@
 #include "server/startup/advice.h"
 
 #include "server/migrate/convert.h"
+#include "base/text/shell.h"
 #include <inttypes.h>
-
-const char *advice_shell_quote(struct arena *arena, const char *text)
-{
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@%_+=:,./-[]";
-    if (*text != '\0' && text[strspn(text, plain)] == '\0') {
-        return text;
-    }
-    struct buffer out = {0};
-    buffer_append(&out, "'", 1);
-    for (const char *quote; (quote = strchr(text, '\'')) != NULL; text = quote + 1) {
-        buffer_printf(&out, "%.*s'\\''", (int)(quote - text), text);
-    }
-    buffer_printf(&out, "%s'", text);
-    const char *quoted = arena_printf(arena, "%.*s", (int)out.len, (const char *)out.data);
-    buffer_free(&out);
-    return quoted;
-}
 
 const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t id)
 {
@@ -28,8 +12,8 @@ const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t 
         arena,
         "run %s`kedgectl member add %s --peer-urls=%s` against another member, then start this one with an empty data "
         "directory, `--initial-cluster-state=existing`, and the --initial-cluster that was printed",
-        forget, advice_shell_quote(arena, c->name),
-        advice_shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)));
+        forget, shell_quote(arena, c->name),
+        shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)));
 }
 
 static const char *restored_dir(struct arena *arena, const struct config *c)
@@ -43,7 +27,7 @@ const char *advice_restore_command(struct arena *arena, const struct config *c, 
     const char *data_dir = restored_dir(arena, c);
     const char *source_flag = "";
     if (file == c->data_dir && *c->wal_dir != '\0') {
-        source_flag = arena_printf(arena, " --source-wal-dir=%s", advice_shell_quote(arena, c->wal_dir));
+        source_flag = arena_printf(arena, " --source-wal-dir=%s", shell_quote(arena, c->wal_dir));
     } else if (file != NULL && file != c->data_dir && convert_is_needed(file)) {
         source_flag = " --skip-hash-check"; /* etcd's own database has no checksum */
     }
@@ -52,17 +36,17 @@ const char *advice_restore_command(struct arena *arena, const struct config *c, 
         arena,
         "kedgeutl snapshot restore %s%s --data-dir=%s --name=%s --initial-cluster=%s "
         "--initial-advertise-peer-urls=%s%s%s",
-        file == NULL ? "BACKUP" : advice_shell_quote(arena, file), source_flag, advice_shell_quote(arena, data_dir),
-        advice_shell_quote(arena, c->name),
-        advice_shell_quote(arena, config_members_text(arena, c->initial_members, c->initial_member_count)),
-        advice_shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)),
-        token ? " --initial-cluster-token=" : "", token ? advice_shell_quote(arena, c->initial_cluster_token) : "");
+        file == NULL ? "BACKUP" : shell_quote(arena, file), source_flag, shell_quote(arena, data_dir),
+        shell_quote(arena, c->name),
+        shell_quote(arena, config_members_text(arena, c->initial_members, c->initial_member_count)),
+        shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)),
+        token ? " --initial-cluster-token=" : "", token ? shell_quote(arena, c->initial_cluster_token) : "");
 }
 
 /* A configuration file overrides --data-dir, and a service may be confined to its data directory, so move the data. */
 static const char *use_restored(struct arena *arena, const struct config *c)
 {
-    const char *restored = advice_shell_quote(arena, restored_dir(arena, c));
+    const char *restored = shell_quote(arena, restored_dir(arena, c));
     if (c->config_file == NULL || *c->config_file == '\0') {
         return arena_printf(arena, "start with `--data-dir=%s`%s", restored,
                             *c->wal_dir != '\0' ? " and without --wal-dir" : "");
@@ -70,7 +54,7 @@ static const char *use_restored(struct arena *arena, const struct config *c)
     return arena_printf(arena,
                         "stop the member, move the directory member in %s aside, put %s/member in its place with the "
                         "same owner, and start it%s",
-                        advice_shell_quote(arena, c->data_dir), restored,
+                        shell_quote(arena, c->data_dir), restored,
                         *c->wal_dir != '\0' ? " without wal-dir" : "");
 }
 

@@ -5,8 +5,6 @@
 
 #include "server/config/config.h"
 
-/* Quotes a path or value for the shell, if it needs quoting. */
-const char *advice_shell_quote(struct arena *arena, const char *text);
 
 /* How to rejoin the cluster with an empty data directory. id is this member's old ID, or 0 if it has already been
  * removed. The text starts with a verb. */

@@ -8,6 +8,7 @@
 #include "server/startup/advice.h"
 #include "server/startup/refuse.h"
 #include "server/storage/index_cache_file.h"
+#include "base/text/shell.h"
 #include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -19,7 +20,7 @@
 /* Returns advice on how to give this process access to the directory `top`. */
 static const char *remedy(struct arena *arena, const struct permission *lacking, const char *top)
 {
-    const char *folder = advice_shell_quote(arena, top), *refusing = advice_shell_quote(arena, lacking->path);
+    const char *folder = shell_quote(arena, top), *refusing = shell_quote(arena, lacking->path);
     unsigned user = getuid(), group = getgid();
     bool above = strncmp(lacking->path, top, strlen(top)) != 0;
     if (lacking->read_only) {
@@ -124,7 +125,7 @@ static void check_level(const struct member *member)
         if (above != NULL) {
             refuse_start("the data directory is inside another data directory", dir,
                          arena_printf(arena, "it contains a member's database: %s", backend),
-                         arena_printf(arena, "start it with `--data-dir=%s`", advice_shell_quote(arena, above)));
+                         arena_printf(arena, "start it with `--data-dir=%s`", shell_quote(arena, above)));
         }
     }
 }

@@ -19,6 +19,7 @@
 #include "server/startup/restore_hint.h"
 #include "server/startup/verdict.h"
 #include "server/storage/index_cache_file.h"
+#include "base/text/shell.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -415,11 +416,11 @@ static void warn_about_forcing(struct member *member, const struct start *start)
                  log_str("advice", arena_printf(arena,
                                                 "remove the setting; to force another new cluster, run `rm %s` "
                                                 "and start the member again",
-                                                advice_shell_quote(arena, mark))));
+                                                shell_quote(arena, mark))));
     } else if (self != NULL && survey_find(self, 1, 0, urls) == NULL) {
         log_warn("the member list has other peer URLs for this member than its flags, so no member could join",
                  log_str("advice", arena_printf(arena, "run `kedgectl member update %" PRIx64 " --peer-urls=%s`",
-                                                member->id, advice_shell_quote(arena, url_list_text(arena, urls)))));
+                                                member->id, shell_quote(arena, url_list_text(arena, urls)))));
     }
 }
 

@@ -6,6 +6,7 @@
 #include "server/startup/data_dir.h"
 #include "server/startup/join.h"
 #include "server/startup/refuse.h"
+#include "base/text/shell.h"
 
 #include <inttypes.h>
 
@@ -173,8 +174,8 @@ static const char *remove_database(struct member *member, bool has_spare)
         arena,
         "the WAL has every entry since %s: run `mv %s %s`, and the next start rebuilds the database from the WAL",
         has_spare ? "the etcd-readable database was written" : "the first",
-        advice_shell_quote(arena, member->backend_path),
-        advice_shell_quote(arena, arena_printf(arena, "%s.damaged", member->db_path)));
+        shell_quote(arena, member->backend_path),
+        shell_quote(arena, arena_printf(arena, "%s.damaged", member->db_path)));
 }
 
 static bool has_other_history(const struct start *start)
@@ -192,7 +193,7 @@ static const char *replace(struct member *member, const struct start *start)
                         "if the other members have a quorum%s, run `kedgectl member replace %s` against one of them "
                         "and start this member again with the same flags%s%s%s",
                         is_other_history ? " and theirs is the history to keep" : "",
-                        advice_shell_quote(&member->arena, config->name),
+                        shell_quote(&member->arena, config->name),
                         config->initial_member_count < 2 ? " and the same data directory" : "",
                         could_ask ? ", or start it with `--self-heal=replace`" : "",
                         is_other_history ? ", which gives up this member's data and moves it to damaged/" : "");
@@ -240,7 +241,7 @@ static const char *step_text(struct member *member, const struct start *start, e
         return arena_printf(arena,
                             "check the disk and replace it if necessary; to allow more repairs on this disk, move %s "
                             "elsewhere and start the member again",
-                            advice_shell_quote(arena, arena_printf(arena, "%s/damaged", config->data_dir)));
+                            shell_quote(arena, arena_printf(arena, "%s/damaged", config->data_dir)));
     case ADVICE_REMOVE_DATABASE:
         return remove_database(member, start->facts.files.has_spare);
     case ADVICE_START_OTHERS:
@@ -262,7 +263,7 @@ static const char *step_text(struct member *member, const struct start *start, e
             arena,
             "to found a new, empty cluster instead, run `touch %s` on every member, in a directory that "
             "kedge can write to",
-            advice_shell_quote(arena, config->bootstrap_file));
+            shell_quote(arena, config->bootstrap_file));
     default:
         return restore(member, start, (start->decision.advice & (step - 1) & ~(unsigned)ADVICE_CORRECT) == 0);
     }
@@ -320,7 +321,7 @@ static __attribute__((noreturn)) void refuse_for_failure(struct member *member, 
         const char *in_use = arena_printf(
             arena,
             "stop the process that uses it (`fuser -v %s` shows which), or give this member a --data-dir of its own",
-            advice_shell_quote(arena, path));
+            shell_quote(arena, path));
         refuse_start(of_wal ? "failed to read the write-ahead log" : "failed to open the database", path, start->why,
                      start->error == ERR_LOCKED ? in_use : NULL);
     }
