@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #define SECRET_BYTES_MAX ((size_t)1024 * 1024) /* the size limit of a key file */
+#define SIGNATURE_BYTES_MAX (OPENSSL_RSA_MAX_MODULUS_BITS / 8)
 
 enum family { HS, RS, PS, ES, ED };
 
@@ -108,6 +109,17 @@ static EVP_PKEY *public_of(struct bytes text)
     return key;
 }
 
+/* An RSA key must hold the padded digest (RFC 8017, sections 9.1.1 and 9.2). */
+static bool can_sign_with(const struct method *method, const EVP_PKEY *key)
+{
+    if (method->family != RS && method->family != PS) {
+        return true;
+    }
+    int digest = EVP_MD_get_size(EVP_get_digestbyname(method->digest)), bits = EVP_PKEY_get_bits(key);
+    int needed = method->family == PS ? 2 * digest + 2 : digest + 30;
+    return bits > 8 * needed - 7 && bits <= 8 * SIGNATURE_BYTES_MAX;
+}
+
 static const char *read_pair(const struct method *method, const char *path, EVP_PKEY *(*parse)(struct bytes),
                              EVP_PKEY **out, struct arena *arena)
 {
@@ -121,6 +133,9 @@ static const char *read_pair(const struct method *method, const char *path, EVP_
         } else if (method->bits != 0 && EVP_PKEY_get_bits(*out) != method->bits) {
             reason = arena_printf(arena, "%s contains a key on a %d-bit curve, but %s requires %d bits", path,
                                   EVP_PKEY_get_bits(*out), method->name, method->bits);
+        } else if (parse == private_of && !can_sign_with(method, *out)) {
+            reason = arena_printf(arena, "%s contains a %d-bit key, which cannot sign with %s; use 2048 to 16384 bits",
+                                  path, EVP_PKEY_get_bits(*out), method->name);
         }
     }
     if (text.data != NULL) {
@@ -245,7 +260,7 @@ static void set_padding(const struct token_key *key, EVP_PKEY_CTX *settings, int
 
 void token_key_sign(const struct token_key *key, struct bytes text, struct buffer *signature)
 {
-    uint8_t out[1024]; /* enough for an 8192-bit RSA key */
+    uint8_t out[SIGNATURE_BYTES_MAX];
     if (key->method->family == HS) {
         unsigned len = 0;
         hash(key, text, out, &len);

@@ -5,6 +5,7 @@
 
 #include <openssl/evp.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -219,9 +220,34 @@ static void test_bad_options_are_told_with_what_would_be_right(void **state)
     close_bed(&bed);
 }
 
+static void test_an_rsa_key_of_any_size_signs_or_is_refused(void **state)
+{
+    (void)state;
+    struct bed bed;
+    struct auth_signer *signer;
+    EVP_PKEY *large = NULL;
+    EVP_PKEY_CTX *settings = EVP_PKEY_CTX_new_id(EVP_PKEY_RSA, NULL);
+    assert_true(EVP_PKEY_keygen_init(settings) == 1 && EVP_PKEY_CTX_set_rsa_keygen_bits(settings, 8256) == 1 &&
+                EVP_PKEY_CTX_set_rsa_keygen_primes(settings, 5) == 1 && EVP_PKEY_keygen(settings, &large) == 1);
+    EVP_PKEY_CTX_free(settings);
+    open_bed(&bed);
+    make_pair(&bed, "large", large);
+    make_pair(&bed, "small", EVP_RSA_gen(1024));
+    assert_non_null(strstr(try_open(&bed, "jwt,sign-method=PS512,priv-key=@/small.key", &signer), "1024-bit key"));
+    static const char *const usable[] = {"jwt,sign-method=PS384,priv-key=@/small.key",
+                                         "jwt,sign-method=RS256,priv-key=@/large.key"};
+    for (size_t i = 0; i < 2; i++) {
+        signer = must_open(&bed, usable[i]);
+        assert_int_equal(read_token(signer, sign(&bed, signer)), 0);
+        token_signer_free(signer);
+    }
+    close_bed(&bed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_an_rsa_key_of_any_size_signs_or_is_refused),
         cmocka_unit_test(test_each_method_reads_what_it_signs_and_nothing_else),
         cmocka_unit_test(test_a_public_key_alone_only_reads_and_a_token_ends),
         cmocka_unit_test(test_a_token_must_say_a_user_and_a_revision),
