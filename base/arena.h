@@ -9,22 +9,22 @@ struct arena_block;
 
 struct arena {
     struct arena_block *blocks; /* newest first */
-    uint8_t *next, *end;        /* free room in the newest block */
-    size_t total;               /* bytes taken from the heap so far, for credit and limits */
+    uint8_t *next, *end;        /* free space in the newest block */
+    size_t total;               /* bytes allocated from the heap, for memory limits */
 };
 
-/* Zero-initialised is empty and valid. */
-void *arena_alloc(struct arena *a, size_t size);  /* 16-byte aligned, uninitialised, never NULL */
-void *arena_zalloc(struct arena *a, size_t size); /* the same, zeroed */
+/* A zero-initialized arena is empty and valid. */
+void *arena_alloc(struct arena *a, size_t size);  /* 16-byte aligned, uninitialized, never NULL */
+void *arena_zalloc(struct arena *a, size_t size); /* like arena_alloc, but zeroed */
 struct bytes arena_copy(struct arena *a, struct bytes content);
-struct bytes arena_prefix_end(struct arena *a, struct bytes prefix); /* buffer_prefix_end's */
+struct bytes arena_prefix_end(struct arena *a, struct bytes prefix); /* see buffer_prefix_end */
 char *arena_printf(struct arena *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void arena_reset(struct arena *a); /* frees all but one block of the smallest size, which is reused */
 void arena_free(struct arena *a);  /* frees everything; the arena is empty and valid afterwards */
-/* All of from's blocks become to's; from is empty afterwards. */
+/* Moves all blocks of `from` to `to`, and leaves `from` empty. */
 void arena_join(struct arena *to, struct arena *from);
-/* arena_free in slices, for large ones: at most so many blocks (of up to 64 KiB) a call, with nothing allocated in
- * between. True = there are more. */
+/* Frees a large arena incrementally, at most `blocks` blocks (of up to 64 KiB) per call. Do not allocate from the arena
+ * between calls. Returns true if blocks remain. */
 bool arena_free_some(struct arena *a, size_t blocks);
 
 #endif

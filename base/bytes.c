@@ -79,7 +79,7 @@ void shared_unref(struct shared *buffer)
     if (buffer == NULL) {
         return;
     }
-    /* Release what this thread did with the content, acquire what the others did, before it is freed. */
+    /* acq_rel ensures that every thread's use of the content happens before the free. */
     unsigned before = atomic_fetch_sub_explicit(&buffer->refs, 1, memory_order_acq_rel);
     CHECK(before > 0);
     if (before == 1) {

@@ -26,7 +26,7 @@ static inline struct bytes bytes_str(const char *text)
     return bytes_of(text, strlen(text));
 }
 
-/* Without its first n bytes. */
+/* Returns the view without its first n bytes. */
 static inline struct bytes bytes_skip(struct bytes b, size_t n)
 {
     return n == 0 ? b : bytes_of(b.data + n, b.len - n);
@@ -76,7 +76,7 @@ struct buffer {
     size_t capacity;
 };
 
-/* Makes room for `extra` more bytes and returns where they begin (not yet counted in len). */
+/* Reserves capacity for `extra` more bytes, and returns a pointer to that space. Does not change len. */
 uint8_t *buffer_reserve(struct buffer *b, size_t extra);
 void buffer_append(struct buffer *b, const void *data, size_t len);
 void buffer_printf(struct buffer *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -156,7 +156,7 @@ size_t varint_put(uint8_t *p, uint64_t v);
 
 static inline size_t varint_get(struct bytes in, uint64_t *out)
 {
-    if (in.len > 0 && in.data[0] < 0x80) { /* tags, and most lengths */
+    if (in.len > 0 && in.data[0] < 0x80) { /* fast path for tags and most lengths */
         *out = in.data[0];
         return 1;
     }

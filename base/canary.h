@@ -51,7 +51,7 @@
 enum canary { CANARY_NONE, CANARIES(CANARY_NUMBER) CANARY_COUNT };
 #undef CANARY_NUMBER
 
-/* From this one on they are about repairs: the simulator finds them in damage mode. */
+/* This canary and those after it concern repairs. The simulator finds them in damage mode. */
 #define CANARY_FIRST_OF_DAMAGE CANARY_OLD_ID_KEPT
 /* This one and those after it are about backups: chaos/recovery finds them. */
 #define CANARY_FIRST_OF_RECOVERY CANARY_LINEAGE_IS_CLUSTER_ID

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Formats into a buffer of its own and writes once: the heap may be what is broken, and other threads go on
+/* Formats on the stack, because the heap may be corrupt. Uses a single write, because other threads may still be
  * printing. */
 void check_failed(const char *file, int line, const char *text, const char *format, ...)
 {
@@ -24,6 +24,6 @@ void check_failed(const char *file, int line, const char *text, const char *form
     }
     message[len] = '\n';
     ssize_t written = write(STDERR_FILENO, message, len + 1);
-    (void)written; /* there is nobody left to tell */
+    (void)written; /* a failure cannot be reported anywhere */
     abort();
 }

@@ -6,7 +6,7 @@
 
 #include <assert.h>
 
-/* Ends the process with abort() after writing "file:line: CHECK failed: text" and the formatted message to stderr. */
+/* Writes "file:line: CHECK failed: text" and the formatted message to stderr, then calls abort(). */
 __attribute__((noreturn, cold, format(printf, 4, 5))) void check_failed(const char *file, int line, const char *text,
                                                                         const char *format, ...);
 

@@ -20,11 +20,11 @@
 
 static const uint32_t polynomial = 0x82f63b78; /* 0x1edc6f41 reflected */
 static uint32_t tables[8][256];
-static uint32_t behind[64]; /* what 2^i bytes behind it do to a CRC: x to the power of 8 * 2^i */
+static uint32_t behind[64]; /* behind[i] = x^(8 * 2^i), the factor that shifts a CRC by 2^i bytes */
 
 #ifdef WITH_INSTRUCTION
-/* The instruction's result comes three steps after it began, and one may begin each step: so long data are summed in
- * three lanes at a time, and joined by what a lane's length behind it does to a sum, looked up a byte at a time. */
+/* The CRC instruction has a latency of three cycles, but one can start in every cycle. So long input is processed as
+ * three interleaved lanes. Their CRCs are then combined with behind_lane, which shifts a CRC by one lane's length. */
 enum { LANE_SHIFT = 8, LANE = 1 << LANE_SHIFT };
 static uint32_t behind_lane[4][256];
 static bool has_instruction;
@@ -41,7 +41,7 @@ static bool find_instruction(void)
 }
 #endif
 
-/* The product of two polynomials of bits, modulo that of the CRC. The highest bit is x^0, as in all of its numbers. */
+/* Multiplies two polynomials over GF(2), modulo the CRC polynomial. They are reflected: the highest bit is x^0. */
 static uint32_t multiply(uint32_t a, uint32_t b)
 {
     uint32_t product = 0;
@@ -52,7 +52,7 @@ static uint32_t multiply(uint32_t a, uint32_t b)
     return product;
 }
 
-/* Before main, so that no call has to ask whether the tables are there. */
+/* Runs before main, so that no call has to check whether the tables are initialized. */
 __attribute__((constructor)) static void crc32c_prepare(void)
 {
     for (uint32_t i = 0; i < 256; i++) {

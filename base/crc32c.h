@@ -8,10 +8,10 @@
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t len);
 
-/* crc32c(0, ab) from crc32c(0, a), crc32c(0, b) and the length of b: in less than a microsecond, whatever that is. */
+/* Computes crc32c(0, ab) from crc32c(0, a), crc32c(0, b) and the length of b. Takes under 1 µs for any length. */
 uint32_t crc32c_join(uint32_t a, uint32_t b, uint64_t b_len);
 
-/* The same without the processor's instruction: what other machines run, here for the test that compares the two. */
+/* Like crc32c, but without the CPU's CRC instruction. It is public so that a test can compare the two. */
 uint32_t crc32c_portable(uint32_t crc, const void *data, size_t len);
 
 #endif

@@ -139,7 +139,7 @@ enum error {
 };
 
 enum grpc_code error_code(int error);            /* GRPC_OK for 0; CHECKs that the error is in the list */
-const char *grpc_code_name(enum grpc_code code); /* "ResourceExhausted"; "Unknown" for what is no code */
+const char *grpc_code_name(enum grpc_code code); /* "ResourceExhausted"; "Unknown" for an invalid code */
 const char *error_text(int error);               /* the text, never NULL; "" for 0 */
 const char *error_name(int error);               /* "ERR_COMPACTED", for the log */
 /* True if the error says that this member cannot serve and did not carry out the request, so another member may. */

@@ -32,7 +32,7 @@ static pthread_mutex_t settings_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_mutex_t stall_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct list settings = {&settings, &settings};
 static struct random dice;
-/* Spares the lock while nothing is enabled. The lock would order the threads and so hide their races. */
+/* Avoids the lock while nothing is enabled. The lock would order the threads and so hide their races. */
 static atomic_bool any_enabled;
 
 /* --- names -------------------------------------------------------------------------------------------------------- */
@@ -73,7 +73,7 @@ static struct setting *find(const char *name)
     return NULL;
 }
 
-/* Takes `setting` over; NULL disables the failpoint. Returns whether it was enabled before. */
+/* Takes ownership of `setting`; NULL disables the failpoint. Returns whether it was enabled before. */
 static bool replace(const char *name, struct setting *setting)
 {
     pthread_mutex_lock(&settings_lock);
@@ -228,7 +228,7 @@ static struct failpoint_term choose(const char *name, char **reason)
     return chosen;
 }
 
-/* Does everything but sleep. */
+/* Chooses a term and runs it, except that a sleep is left to the caller. */
 static struct failpoint_term run(const char *name, char **reason)
 {
     const struct failpoint_term term = choose(name, reason);

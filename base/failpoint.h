@@ -46,7 +46,7 @@ void failpoint_hit_and_stall(const char *name);
 void failpoint_await_stall(void);
 bool failpoint_any_enabled(const char *prefix);
 
-/* The next four return NULL on success, or an error text that lives as long as the arena. */
+/* The next four functions return NULL on success, or an error text that lives as long as the arena. */
 
 const char *failpoint_enable(struct arena *arena, const char *name, const char *terms);
 /* "name=terms;name=terms". Enables none of them if one is invalid. */

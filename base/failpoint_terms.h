@@ -20,7 +20,7 @@ struct failpoint_term {
     enum failpoint_action action;
     const char *value; /* without quotes; "" if there is none */
     int64_t sleep_ns;
-    int64_t left;       /* of the count; -1 = unlimited */
+    int64_t left;       /* remaining count; -1 = unlimited */
     double probability; /* 0 to 1 */
     bool count_first;   /* the count also goes down when the probability skips the term */
 };

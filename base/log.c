@@ -30,7 +30,7 @@ static log_receiver *_Atomic diverted_to;
 static atomic_uint_least64_t lost_lines;
 
 #define LAST_LINE_MS 1000
-#define FIELD_BYTES 8192 /* a message or a field may hold a caller's text of any length */
+#define FIELD_BYTES 8192 /* limit per message or field, which may hold a client's text of any length */
 
 void log_configure(enum log_level level, enum log_format format)
 {
@@ -136,7 +136,7 @@ static void append_strings(struct buffer *b, const char *const *texts, const cha
     append_char(b, ']');
 }
 
-/* A fixed clock's times are told as UTC: the same text everywhere. */
+/* With a fixed clock, times are printed in UTC, so that the output is the same on every machine. */
 static void append_time(struct buffer *b, int64_t us)
 {
     time_t seconds = (time_t)(us / 1000000);
@@ -205,7 +205,7 @@ static const char *level_name(enum log_level level)
     return names[level];
 }
 
-/* etcd's caller is the last folder and the file. */
+/* Shortens the path to its last directory and the file name, as in etcd's "caller" field. */
 static const char *caller_path(const char *file)
 {
     const char *shown = file, *slash = NULL;
@@ -218,7 +218,7 @@ static const char *caller_path(const char *file)
     return shown;
 }
 
-/* A first field "logger" names the part that speaks (raft); it stands before the caller, as zap puts it. */
+/* A first field "logger" names the component (raft). As in zap, it is printed before the caller. */
 static bool names_logger(const struct log_field *fields, size_t count)
 {
     return count > 0 && fields[0].kind == LOG_STR && strcmp(fields[0].name, "logger") == 0;
@@ -281,7 +281,7 @@ static bool may_fill(int fd)
     return fstat(fd, &info) == 0 && (S_ISFIFO(info.st_mode) || S_ISSOCK(info.st_mode));
 }
 
-/* A pipe or socket that has room at all takes a page; files take everything. */
+/* Writes only while poll reports space. A writable pipe or socket accepts PIPE_BUF bytes; a file accepts everything. */
 static bool write_what_fits(int fd, const uint8_t *data, size_t len, int patience_ms)
 {
     size_t piece = may_fill(fd) ? PIPE_BUF : len;
@@ -348,5 +348,5 @@ void log_finish(void)
 void log_exit(void)
 {
     log_finish();
-    _Exit(1); /* no handler, no destructor: other threads are still at work */
+    _Exit(1); /* skips atexit handlers and destructors, because other threads are still running */
 }

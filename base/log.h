@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 
 enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR, LOG_PANIC, LOG_FATAL };
-enum log_format { LOG_JSON, LOG_CONSOLE, LOG_CONSOLE_SECONDS /* as etcdutl has it */ };
+enum log_format { LOG_JSON, LOG_CONSOLE, LOG_CONSOLE_SECONDS /* etcdutl's format, with whole seconds */ };
 
 void log_configure(enum log_level level, enum log_format format);
 /* Sets the output file descriptor, which the caller keeps owning. The default is stderr. */
@@ -22,7 +22,7 @@ void log_clock(int64_t (*now_us)(void));
 int64_t log_now_us(void);
 bool log_enabled(enum log_level level);
 
-/* One field of a line. Made with the functions below, never by hand. */
+/* One field of a log line. Create it with the macros below. */
 struct log_field {
     const char *name;
     enum { LOG_STR, LOG_BYTES, LOG_INT, LOG_UINT, LOG_BOOL, LOG_DURATION, LOG_STRS, LOG_HEX, LOG_TIME } kind;
@@ -37,7 +37,7 @@ struct log_field {
 #define log_int(n, v) ((struct log_field){.name = (n), .kind = LOG_INT, .number = (int64_t)(v)})
 #define log_uint(n, v) ((struct log_field){.name = (n), .kind = LOG_UINT, .number = (int64_t)(v)})
 #define log_bool(n, v) ((struct log_field){.name = (n), .kind = LOG_BOOL, .number = (v)})
-#define log_hex(n, v) ((struct log_field){.name = (n), .kind = LOG_HEX, .number = (int64_t)(v)}) /* ids: "%x" text */
+#define log_hex(n, v) ((struct log_field){.name = (n), .kind = LOG_HEX, .number = (int64_t)(v)}) /* IDs, in hex */
 #define log_duration(n, ns)                                                                                            \
     ((struct log_field){.name = (n), .kind = LOG_DURATION, .number = (int64_t)(ns)}) /* "1.5s" */
 #define log_time(n, us)                                                                                                \
@@ -45,7 +45,7 @@ struct log_field {
 #define log_strs(n, v) ((struct log_field){.name = (n), .kind = LOG_STRS, .texts = (v)})
 
 /* log_info("message", log_str("path", p), log_int("count", n));
- * A first field log_str("logger", "raft") names the part that speaks and is placed where zap places it. */
+ * A first field log_str("logger", "raft") names the component, and is printed before the caller, as in zap. */
 #define log_line(level, message, ...)                                                                                  \
     do {                                                                                                               \
         if (log_enabled(level)) {                                                                                      \
@@ -60,7 +60,7 @@ struct log_field {
 
 void log_write(enum log_level level, const char *file, int line, const char *message, const struct log_field *fields,
                size_t count);
-/* Writes a line of level fatal and ends the process with exit status 1. For faults of the environment. */
+/* Logs a fatal line and exits with status 1. Use it for faults of the environment. */
 #define log_fatal(...)                                                                                                 \
     do {                                                                                                               \
         log_line(LOG_FATAL, __VA_ARGS__);                                                                              \

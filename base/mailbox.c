@@ -26,7 +26,7 @@ void mailbox_init(struct mailbox *m, void (*wake)(void *owner), void *owner)
 
 void mailbox_post(struct mailbox *m, struct list *message)
 {
-    /* Read before the message is visible: its taker may be the one that ends the life of a box with a wake. */
+    /* Read these before posting, because the receiver may free the mailbox as soon as it has the message. */
     void (*wake)(void *) = m->wake;
     void *owner = m->owner;
 
@@ -34,7 +34,7 @@ void mailbox_post(struct mailbox *m, struct list *message)
     bool was_empty = list_empty(&m->messages);
     list_push_back(&m->messages, message);
     unlock(m);
-    /* Outside the lock: who wakes up would have to sleep again until it is free. */
+    /* Wake the owner outside the lock, or it would immediately block on the lock. */
     if (was_empty && wake != NULL) {
         wake(owner);
     } else if (was_empty) {

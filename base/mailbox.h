@@ -11,19 +11,19 @@ struct mailbox {
     pthread_mutex_t lock;
     pthread_cond_t filled; /* for an owner that sleeps in mailbox_wait */
     struct list messages;
-    void (*wake)(void *owner); /* called after a post into an empty box, outside the lock; NULL for a sleeping owner */
+    void (*wake)(void *owner); /* runs unlocked after a post to an empty box; NULL if the owner uses mailbox_wait */
     void *owner;
     bool closed;
 };
 
 void mailbox_init(struct mailbox *m, void (*wake)(void *owner), void *owner);
-/* A box without wake must live until all posts have returned. */
+/* A mailbox without a `wake` function must stay valid until all mailbox_post calls have returned. */
 void mailbox_post(struct mailbox *m, struct list *message);
-/* Moves everything that is there to `out` (an initialised, empty list). Never blocks. Returns false if nothing was. */
+/* Moves all messages to `out`, an initialized empty list. Never blocks. Returns false if there were none. */
 bool mailbox_take(struct mailbox *m, struct list *out);
-/* The same, but sleeps until something is there. Returns false once the box was closed and is empty. */
+/* Like mailbox_take, but blocks until a message arrives. Returns false once the mailbox is closed and empty. */
 bool mailbox_wait(struct mailbox *m, struct list *out);
-/* The same for at most timeout_ms: true with nothing in `out` when that was over. */
+/* Like mailbox_wait, but waits at most timeout_ms. On a timeout, returns true with `out` empty. */
 bool mailbox_wait_ms(struct mailbox *m, struct list *out, uint32_t timeout_ms);
 void mailbox_close(struct mailbox *m);
 void mailbox_destroy(struct mailbox *m);

@@ -38,7 +38,7 @@ uint64_t random_next(struct random *r)
 uint64_t random_below(struct random *r, uint64_t bound)
 {
     CHECK(bound > 0);
-    /* Values below 2^64 mod bound would make the low remainders too frequent: drawn again. */
+    /* Reject values below 2^64 mod bound, which would make the low remainders too frequent. */
     uint64_t skip = -bound % bound;
     uint64_t v;
     do {

@@ -2,7 +2,7 @@
 #ifndef BASE_VERSION_H
 #define BASE_VERSION_H
 
-#define VERSION_ETCD "3.7.5" /* what kedge stands in for; programs parse it: digits and dots, no more */
+#define VERSION_ETCD "3.7.5" /* the etcd version that kedge reports; clients parse it, so only digits and dots */
 #define VERSION_API "3.7"    /* its API version, as tools print it */
 /* The newest cluster version that this program can be a member of. */
 #define VERSION_MAJOR 3

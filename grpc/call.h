@@ -155,8 +155,7 @@ static inline bool call_same_client(const struct call *call, uint64_t *mark)
  * NULL). Binary values ("-bin") are not decoded. The result lives as long as the call. */
 static inline struct bytes call_metadata(const struct call *call, const char *name);
 
-/* Ends a unary call with this message. The message is encoded before the function returns, so it may be on the
- * stack. */
+/* Ends a unary call with this message. It is encoded before the function returns, so it may be on the stack. */
 void call_reply(struct call *call, const ProtobufCMessage *message);
 
 /* Like call_reply, for a response that is already encoded. Unless `copied` is true, the bytes must live as long as the

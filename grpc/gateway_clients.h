@@ -1,5 +1,5 @@
-/* Counts the JSON gateway's calls per client, for kedgectl top and the status page. A client is a host and the name in its
- * certificate. It is not a connection, because scripts open a new one for each request.
+/* Counts the JSON gateway's calls per client, for kedgectl top and the status page. A client is a host and the name in
+ * its certificate. It is not a connection, because scripts open a new one for each request.
  *
  * Thread: event loop only. */
 #ifndef GRPC_GATEWAY_GATEWAY_CLIENTS_H

@@ -99,8 +99,7 @@ static bool unpack_small(struct long_request *r)
     return true;
 }
 
-/* Tries to decode on the event loop. Not for a large stream message: a packed list of any length counts as one
- * field. */
+/* Tries to decode on the event loop. Skips a large stream message, because a long packed list is only one field. */
 static bool unpack_here(struct long_request *r)
 {
     return r->encoded.len <= SMALL_REQUEST_BYTES ? unpack_small(r) : !r->streamed && unpack(r, FEW_FIELDS);

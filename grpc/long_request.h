@@ -15,8 +15,7 @@
 
 /* Decoding this many fields takes too little time and memory to count. */
 #define FEW_FIELDS 500
-/* A small request is decoded on the event loop up to this many fields: three full lists of the default
- * --max-txn-ops. */
+/* The most fields of a small request that the event loop decodes: three lists of the default --max-txn-ops. */
 #define SMALL_REQUEST_FIELDS 2048
 
 struct long_request {

@@ -4,8 +4,7 @@
 #include "base/crc32c.h"
 #include "base/pb/pb.h"
 
-/* The range of pauses between the retries of a client with one endpoint. With more endpoints it often does not
- * pause. */
+/* The range of pauses between retries by a client with one endpoint. With more, it often does not pause. */
 #define MIN_PAUSE_MS 20
 #define MAX_PAUSE_MS 200
 /* Attempts of one call have the same deadline, apart from the time in transit. */

@@ -138,8 +138,7 @@ static bool base64_byte(uint8_t c)
     return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c == '+' || c == '/';
 }
 
-/* Validates padding that starts at `at`: one or two '=' that complete the last group. Returns -1 or the error
- * offset. */
+/* Validates the padding at `at`: one or two '=' that complete the last group. Returns -1 or the error offset. */
 static ssize_t padding_fault(struct bytes value, size_t at)
 {
     if (at % 4 < 2 || (at % 4 == 2 && value.data[at + 1] != '=')) {

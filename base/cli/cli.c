@@ -10,9 +10,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* "open /data/x: permission denied" names the path that was asked for, and whoever reads it has to find out by hand
- * which folder above refuses, and to whom. Said below any error of the kind; the path stands before the colon, and may
- * have blanks. */
+/* Explains a "permission denied" error: such an error names only the requested path, so this prints which directory
+ * denies access, and to which user. The path is the text before a colon, and may contain spaces. */
 static void tell_whose(const char *error)
 {
     struct arena arena = {0};
@@ -170,7 +169,7 @@ static void append_item(struct arena *arena, struct cli_value *value, struct byt
     value->items[value->item_count] = NULL;
 }
 
-/* Up to the quote that ends it, of which two stand for one. Returns what is behind that; NULL = there is none. */
+/* Reads a quoted CSV field, in which "" is one quote. Returns the position after the closing quote, or NULL. */
 static const char *read_quoted(const char *p, struct buffer *out)
 {
     for (; *p != '\0'; p++) {
@@ -189,7 +188,7 @@ static const char *bad_list(struct arena *arena, size_t column, const char *why)
     return arena_printf(arena, "parse error on line 1, column %zu: %s", column, why);
 }
 
-/* Adds the parts to the list: one line of CSV, of whose parts some may be in quotes; "" has none. */
+/* Parses one line of CSV and appends its fields to the list. Empty text has no fields. */
 static const char *append_items(struct arena *arena, struct cli_value *value, const char *text)
 {
     const char *p = text, *error = NULL;
@@ -250,7 +249,7 @@ static void add_flags(struct cli_call *call, const struct cli_flag *flags, bool 
 
 #define MAX_FLAGS 64
 
-/* Gives the call all flags that hold for the command, with their defaults. */
+/* Sets up all flags that apply to the command, with their default values. */
 static void prepare(struct cli_call *call, const struct cli_command *command)
 {
     call->command = command;
@@ -280,7 +279,7 @@ struct cursor {
 static bool set_value(struct cli_call *call, struct cli_value *value, const char *text, struct cursor *c)
 {
     bool first = !value->given;
-    if (first) { /* the default of a list goes when the first value comes */
+    if (first) { /* the first value of a list replaces its default */
         value->item_count = 0;
         value->items = arena_zalloc(&call->arena, sizeof *value->items);
     }
@@ -389,7 +388,7 @@ bool cli_parse(struct cli_call *call, const struct cli_command *command, int arg
 
 /* --- finding the command ------------------------------------------------------------------------------------------ */
 
-/* Does this argument, a flag, have its value in the next one? An unknown flag counts as one that does, as in cobra. */
+/* Returns true if this flag takes the next argument as its value. As in cobra, an unknown flag is assumed to. */
 static bool takes_next(const struct cli_call *call, const char *arg)
 {
     if (strchr(arg, '=') != NULL) {
@@ -404,7 +403,7 @@ static bool takes_next(const struct cli_call *call, const char *arg)
     return value == NULL || value->flag->type != CLI_BOOL;
 }
 
-/* Index of the first argument that is no flag, or argc. */
+/* Returns the index of the first argument that is not a flag, or argc. */
 static int first_plain(const struct cli_call *call, int argc, char **argv)
 {
     for (int i = 0; i < argc; i++) {
@@ -419,8 +418,8 @@ static int first_plain(const struct cli_call *call, int argc, char **argv)
     return argc;
 }
 
-/* Takes the words of the command's path out of argv. Returns the command, or NULL = none was named. *unknown: what stands in the place
- * of a command and is none; or NULL. */
+/* Finds the command and removes its words from argv. Returns NULL if no command was named. Sets *unknown to the word
+ * that should be a command but is not, or to NULL. */
 static const struct cli_command *find_command(struct cli_call *call, int *argc, char **argv, const char **unknown)
 {
     const struct cli_command *command = NULL;
@@ -450,7 +449,7 @@ static int show_help(const struct cli_call *call)
     return CLI_OK;
 }
 
-/* Refused by its name, with what its table row tells of when it comes. */
+/* Rejects a command that is not implemented yet, adding its `about` text if it has one. */
 static int fail_later(const struct cli_program *program, const struct cli_command *command)
 {
     bool more = command->about != NULL;
@@ -458,7 +457,7 @@ static int fail_later(const struct cli_program *program, const struct cli_comman
                     more ? ". " : "", more ? command->about : "");
 }
 
-/* "--endpoints = a:1": the flag's value is "=" then, and the rest is taken for a command. NULL = there is none. */
+/* Finds a flag with spaces around "=" ("--endpoints = a:1"), whose value is mistaken for a command. NULL if none. */
 static const char *torn_flag(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
@@ -474,12 +473,12 @@ static int dispatch(struct cli_call *call, int argc, char **argv)
     const char *unknown, *error;
     prepare(call, NULL);
     const struct cli_command *command = find_command(call, &argc, argv, &unknown);
-    if (command != NULL && strncmp(command->path, "__", 2) == 0) { /* completion gets flags as they are */
+    if (command != NULL && strncmp(command->path, "__", 2) == 0) { /* completion gets its arguments unparsed */
         call->args = argv;
         call->arg_count = argc;
         return command->run(call);
     }
-    if (unknown != NULL) { /* comes before whatever else is wrong */
+    if (unknown != NULL) { /* reported before any other error */
         const char *torn = torn_flag(argc, argv);
         return torn == NULL
                    ? cli_fail_unknown(call->program, command, unknown)
@@ -498,7 +497,7 @@ static int dispatch(struct cli_call *call, int argc, char **argv)
     return command == NULL || command->run == NULL ? show_help(call) : command->run(call);
 }
 
-/* Scripts that know etcd's tools look for their names, in "etcdctl version: 3.7.1" for instance. */
+/* The program adopts the etcd tool's name because scripts look for it, as in "etcdctl version: 3.7.1". */
 static bool called_by_other_name(const struct cli_program *program, int argc, char **argv)
 {
     const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;

@@ -28,7 +28,7 @@ struct cli_flag {
     enum cli_type type;
     const char *preset;
     const char *allowed; /* "a|b", for completion and documentation; NULL = anything */
-    bool later;          /* only the default is accepted so far */
+    bool later;          /* not implemented yet: only the default value is accepted */
     const char *help;
 };
 
@@ -38,12 +38,12 @@ typedef int cli_run(struct cli_call *call); /* returns the exit status */
 /* For a command that is not implemented yet (`later`), `about` says when it will be. */
 struct cli_command {
     const char *path;  /* "lease grant" */
-    const char *group; /* heading of commands without a parent */
+    const char *group; /* heading in the help, for top-level commands */
     const char *args;  /* "<key> [range_end]", "" = none */
     const char *brief;
     const char *about;            /* long description, or NULL */
     const struct cli_flag *flags; /* or NULL */
-    bool pass_flags;              /* the flags also belong to the commands below */
+    bool pass_flags;              /* subcommands inherit the flags */
     bool hidden;
     bool later;   /* an etcd command that is not implemented yet */
     cli_run *run; /* NULL: a command group, or not implemented */
@@ -58,7 +58,7 @@ struct cli_program {
     const struct cli_command *commands;
     size_t command_count;
     const char *const
-        *unabbreviated;  /* commands that must be spelled out, or an abbreviation of an older one would break */
+        *unabbreviated;  /* commands that cannot be abbreviated, so that older abbreviations keep working */
     bool repeats_errors; /* print a usage error again at the end, as etcdutl does */
 };
 
@@ -68,14 +68,14 @@ struct cli_value {
     bool given;     /* on the command line */
     const char *text;
     bool truth;
-    int64_t number; /* also nanoseconds */
+    int64_t number; /* a signed integer, or a duration in nanoseconds */
     uint64_t natural;
     const char **items; /* NULL-terminated */
     size_t item_count;
 };
 
 struct cli_call {
-    struct arena arena; /* for everything that lives as long as the program's one command */
+    struct arena arena; /* lives until the command has finished */
     const struct cli_program *program;
     const struct cli_command *command;
     struct cli_value *values;
@@ -89,16 +89,16 @@ struct cli_call {
     char **env;
 };
 
-/* The whole program: finds the command, parses its flags, runs it. Returns the exit status. */
+/* Runs the program: finds the command, parses its flags and calls it. Returns the exit status. */
 int cli_main(const struct cli_program *program, int argc, char **argv, char **env);
 
-/* Flags of the running command; the name must be one of its own or inherited ones. */
+/* Flag values of the running command. `name` must be one of its own or inherited flags. */
 bool cli_bool(const struct cli_call *call, const char *name);
 const char *cli_string(const struct cli_call *call, const char *name);
 bool cli_given(const struct cli_call *call, const char *name);     /* on the command line */
-int64_t cli_number(const struct cli_call *call, const char *name); /* numbers, nanoseconds of durations */
+int64_t cli_number(const struct cli_call *call, const char *name); /* an integer, or a duration in nanoseconds */
 const char *const *cli_strings(const struct cli_call *call, const char *name);
-/* args[place], with all its bytes. */
+/* Returns args[place] with its full length, including any NUL bytes. */
 struct bytes cli_arg(const struct cli_call *call, int place);
 
 /* Sets inherited flags that are not on the command line from environment variables (ETCDCTL_WRITE_OUT=json). Warns
@@ -107,12 +107,12 @@ void cli_take_variables(struct cli_call *call, const char *const *known);
 /* Rejects inherited flags that are not implemented yet. Returns false after printing an error. */
 bool cli_reject_unsupported(const struct cli_call *call);
 
-/* Parses the arguments of one command outside of the program's own (a line of txn or watch). On failure *error has
- * cobra's text. argv begins with the first argument after the command's name. */
+/* Parses a command line other than the program's own, such as an input line of txn or watch. argv starts after the
+ * command's name. On failure, returns false with cobra's text in *error. */
 bool cli_parse(struct cli_call *call, const struct cli_command *command, int argc, char **argv, const char **error);
 const struct cli_command *cli_find(const struct cli_program *program, const char *path);
 
-/* "Error: ..." on stderr; returns the status. */
+/* Prints "Error: ..." to stderr, and returns `status`. */
 int cli_fail(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Returns advice to append to one of etcdctl's error texts, but only on a terminal. Otherwise it returns "", because
  * scripts compare these lines. */
@@ -125,24 +125,24 @@ int cli_require(const struct cli_call *call, const char *const *names);
 /* Checks the number of arguments. Returns 0, or prints cobra's error and returns the exit status. */
 int cli_expect_args(const struct cli_call *call, int count);
 
-/* --- what else comes from the table ------------------------------------------------------------------------------- */
+/* --- help, documentation and completion --------------------------------------------------------------------------- */
 
 void cli_print_usage(const struct cli_program *program, const struct cli_command *command, struct buffer *out);
 void cli_print_help(const struct cli_program *program, const struct cli_command *command, struct buffer *out);
-void cli_print_globals(const struct cli_program *program, struct buffer *out); /* "options" */
+void cli_print_globals(const struct cli_program *program, struct buffer *out); /* the "options" command */
 void cli_print_markdown(const struct cli_program *program, struct buffer *out);
 void cli_print_man(const struct cli_program *program, struct buffer *out);
 /* Prints only the command sections. */
 void cli_print_markdown_commands(const struct cli_program *program, struct buffer *out);
 void cli_print_man_commands(const struct cli_program *program, struct buffer *out);
-/* The script that completes command lines in "bash", "zsh", "fish" or "powershell". False = no such shell. */
+/* Prints the completion script for "bash", "zsh", "fish" or "powershell". Returns false for any other shell. */
 bool cli_print_completion(const struct cli_program *program, const char *shell, struct buffer *out);
 
-/* Candidates for the last word, one a line (with a tab and what it is, if asked for), then ":" and cobra's
- * directive: */
+/* cli_complete prints the candidates for the last word, one per line, with a tab and a description if `described` is
+ * true. The last line is ":" and one of these cobra directives. */
 enum cli_directive {
-    CLI_COMPLETE_FILES = 0,    /* file names, if there are no candidates */
-    CLI_COMPLETE_NO_FILES = 4, /* never */
+    CLI_COMPLETE_FILES = 0,    /* complete file names if there are no candidates */
+    CLI_COMPLETE_NO_FILES = 4, /* never complete file names */
 };
 void cli_complete(const struct cli_program *program, int count, char **words, bool described, struct buffer *out);
 

@@ -10,16 +10,16 @@ struct completion {
     const struct cli_program *program;
     struct buffer *out;
     bool described;
-    const char *word; /* the one to complete */
+    const char *word; /* the word to complete */
 
-    /* What the words before it say. */
+    /* Parsed from the preceding words: */
     const struct cli_command *command;
     char **given;
     int given_count;
-    int plain;                      /* arguments that are no command */
+    int plain;                      /* number of positional arguments */
     bool flags_over;                /* after "--" */
     bool helps;                     /* --help was given */
-    const struct cli_flag *pending; /* the word is its value */
+    const struct cli_flag *pending; /* the flag whose value is being completed */
 };
 
 static const struct cli_flag help_flag[] = {{"help", 'h', CLI_BOOL, "false", NULL, false, "show help for the command"},
@@ -35,7 +35,7 @@ static struct cli_flag_list all_flags(const struct completion *c)
     return list;
 }
 
-/* The flag that a word "--name", "--name=..." or "-n" is. */
+/* Returns the flag named by "--name", "--name=..." or "-n", or NULL. */
 static const struct cli_flag *flag_of(const struct completion *c, const char *word)
 {
     struct cli_flag_list list = all_flags(c);
@@ -73,7 +73,7 @@ static void offer(const struct completion *c, const char *begin, const char *can
     }
 }
 
-/* The parts of "a|b|c". */
+/* Offers each alternative of "a|b|c". */
 static void offer_parts(const struct completion *c, const char *begin, const char *parts, size_t len)
 {
     const char *end = parts + len;
@@ -133,7 +133,7 @@ static bool offer_children(const struct completion *c, const struct cli_command 
     return any;
 }
 
-/* --- the line ----------------------------------------------------------------------------------------------------- */
+/* --- parsing the command line ------------------------------------------------------------------------------------- */
 
 static void read_flag(struct completion *c, const char *word)
 {
@@ -167,7 +167,7 @@ static void read_words(struct completion *c)
     }
 }
 
-/* "help": the rest of the line is a command. */
+/* Completes the arguments of "help", which are themselves a command. */
 static enum cli_directive offer_topics(const struct completion *c)
 {
     const struct cli_command *topic = NULL;
@@ -219,7 +219,7 @@ void cli_complete(const struct cli_program *program, int count, char **words, bo
     buffer_printf(out, ":%d\n", directive);
 }
 
-/* As cobra's: the directive is told on standard error too, in words. */
+/* Like cobra, also prints the directive's name to stderr. */
 int cli_run_complete(struct cli_call *call)
 {
     struct buffer text = {0};

@@ -17,8 +17,8 @@ int cli_run_options(struct cli_call *call)
     return put(stdout, &text);
 }
 
-/* What is behind the last command that can be found belongs to it; but nothing at all is found of an unknown first
- * word. The status is 0 in either case, as etcdctl's. */
+/* Shows the help of the longest command that matches, and ignores any further words. An unknown first word is an
+ * unknown topic. As in etcdctl, the exit status is 0 in both cases. */
 int cli_run_help(struct cli_call *call)
 {
     struct buffer text = {0};

@@ -9,11 +9,11 @@ struct cli_flag_list {
     size_t count;
 };
 
-/* Adds them, and sorts all by name. */
+/* Adds the flags to the list, and sorts the list by name. */
 void cli_list_add(struct cli_flag_list *list, const struct cli_flag *flags);
-/* The flags of a command and those that its parent passes on; NULL = none. */
+/* The command's own flags and those that it inherits from its parent. The list is empty if command is NULL. */
 struct cli_flag_list cli_flags_of(const struct cli_program *program, const struct cli_command *command);
-/* "string", "" for a switch. */
+/* The type's name in the help, such as "string"; "" for a boolean flag. */
 const char *cli_type_name(enum cli_type type);
 
 #endif

@@ -5,7 +5,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-/* A heading or a brief as a sentence's beginning or a whole sentence. */
+/* Prints the text as a sentence, adding a final period if it has none. */
 static void print_sentence(struct buffer *out, const char *text)
 {
     struct buffer sentence = {0};

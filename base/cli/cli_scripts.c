@@ -3,8 +3,8 @@
 #include "base/cli/cli.h"
 #include <stdio.h>
 
-/* bash parts words at "=" too: "--write-out" "=" "js" is put together again before the program is asked, and only the
- * last part is replaced. */
+/* bash also splits words at "=". The script rejoins "--write-out" "=" "js" before it calls the program, and replaces
+ * only the last part. */
 static const char bash_script[] =
     "# bash completion for %1$s:  source <(%1$s completion bash)\n"
     "# or save it as /usr/share/bash-completion/completions/%1$s\n"

@@ -26,11 +26,11 @@ static int left_width(const struct cli_flag *flag)
     return (int)(8 + strlen(flag->name) + (*type == '\0' ? 0 : 1 + strlen(type)));
 }
 
-/* All that is said of a flag, in one line. */
+/* Appends the flag's whole description as one NUL-terminated line. */
 static void describe(struct buffer *out, const struct cli_flag *flag)
 {
     buffer_printf(out, "%s", flag->help);
-    if (flag->allowed != NULL && strlen(flag->allowed) > 3) { /* "l|s" is told by its help */
+    if (flag->allowed != NULL && strlen(flag->allowed) > 3) { /* a short list such as "l|s" is explained in the help */
         buffer_printf(out, " (%s)", flag->allowed);
     }
     print_default(out, flag);
@@ -77,7 +77,7 @@ static bool has_children(const struct cli_program *program, const struct cli_com
     return false;
 }
 
-/* A group none of whose commands is there yet isn't either. */
+/* A command group counts as not implemented if none of its commands is implemented. */
 static bool is_later(const struct cli_program *program, const struct cli_command *command)
 {
     bool all = has_children(program, command);

@@ -70,7 +70,7 @@ const struct cli_command *cli_child(const struct cli_program *program, const str
     return matches == 1 ? found : NULL;
 }
 
-/* Levenshtein's distance without regard to case, for names shorter than 32 bytes. */
+/* The case-insensitive Levenshtein distance, for names of up to 32 bytes. */
 static size_t distance(const char *a, const char *b)
 {
     size_t row[33], len = strlen(b);

@@ -33,7 +33,7 @@ static bool is_known(const char *const *known, const char *name)
     return false;
 }
 
-/* A value that does not fit is left out, as etcdctl does; but we say so. */
+/* Like etcdctl, ignores an invalid value. Unlike etcdctl, logs a warning. */
 static void take_variable(struct cli_call *call, struct cli_value *value, const char *name, const char *text)
 {
     struct cli_value fresh = {.flag = value->flag, .inherited = true};
@@ -46,13 +46,13 @@ static void take_variable(struct cli_call *call, struct cli_value *value, const 
     *value = fresh;
 }
 
-/* What etcdctl's own versions were chosen with; guides still set it. */
+/* ETCDCTL_API=3 is obsolete, but many guides still set it, so it causes no warning. */
 static bool is_version(const char *entry)
 {
     return strcmp(entry, "ETCDCTL_API=3") == 0;
 }
 
-/* A flag on the command line goes before its variable, which may be set for a whole session; etcdctl ends at both. */
+/* A flag overrides its variable, which may be set for a whole shell session. etcdctl exits if both are set. */
 void cli_take_variables(struct cli_call *call, const char *const *known)
 {
     size_t prefix = strlen(call->program->variables);

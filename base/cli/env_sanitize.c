@@ -22,13 +22,13 @@ static bool stands_in_quotes(const char *text, size_t len)
     return len > 1 && (*text == '"' || *text == '\'') && text[len - 1] == *text;
 }
 
-/* Is there a file or folder of the name as it stands, and none of the right one? */
+/* Returns true if a file or directory exists under the uncorrected name, and none under the corrected one. */
 static bool is_a_name(const char *text, const char *right)
 {
     return access(text, F_OK) == 0 && (*right == '\0' || access(right, F_OK) != 0);
 }
 
-/* what, name: for the log; a value may be a password. */
+/* Cleans `text` in place. The log shows `what` and `name` instead of the value, which may be a password. */
 static void mend(char *text, const char *ends, bool quotes, const char *what, const char *name)
 {
     size_t len = without_end(text, ends), from = 0;

@@ -11,9 +11,9 @@
 #ifndef BASE_CLI_ENV_SANITIZE_H
 #define BASE_CLI_ENV_SANITIZE_H
 
-/* Variables of etcd's and kedge's programs, of which the texts are changed in place. */
+/* Cleans the variables of etcd's and kedge's programs in place. */
 void env_sanitize_environment(char **env);
-/* Arguments of a program that only has flags and names of files: their carriage returns. */
+/* Removes trailing carriage returns from arguments. Only for programs whose arguments are flags and file names. */
 void env_sanitize_arguments(int argc, char **argv);
 
 #endif

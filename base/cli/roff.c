@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <stdbool.h>
 
-/* A dash is written so that it can be searched for and copied. */
+/* Escapes text for roff. A dash becomes "\-", so that it can be searched for and copied. */
 static void put(struct buffer *out, const char *text, size_t len)
 {
     if (len > 0 && (*text == '.' || *text == '\'')) {

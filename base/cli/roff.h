@@ -4,15 +4,15 @@
 
 #include "base/bytes.h"
 
-/* The page's head and its NAME: "kedgectl", "client for kedge and etcd" (no full stop). */
+/* Writes the page header and the NAME section. `brief` has no final period: "client for kedge and etcd". */
 void roff_begin(struct buffer *out, const char *name, const char *brief);
 void roff_section(struct buffer *out, const char *title);    /* .SH */
 void roff_subsection(struct buffer *out, const char *title); /* .SS */
-/* Paragraphs, parted by empty lines; lines that begin with a space stay as they are, as examples. */
+/* Writes paragraphs separated by empty lines. Lines that start with a space are examples, and stay verbatim. */
 void roff_text(struct buffer *out, const char *text);
 /* An entry of a list: the bold term, its value in italics (NULL = none), then the text. */
 void roff_entry(struct buffer *out, const char *term, const char *value, const char *text);
-/* "kedge(1), kedgeutl(1)": all programs' pages but this one's. */
+/* Writes SEE ALSO with the pages of the other programs: "kedge(1), kedgeutl(1)". */
 void roff_see_also(struct buffer *out, const char *name);
 
 #endif

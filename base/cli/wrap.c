@@ -36,7 +36,7 @@ void wrap_words(struct buffer *out, const char *text, int at, int indent)
     }
 }
 
-/* The length of what is filled as one: up to an empty line, or one that is kept as it is. */
+/* The length of the first paragraph, which ends at an empty line or at a line that starts with a space. */
 static size_t paragraph(const char *text)
 {
     const char *p = text;

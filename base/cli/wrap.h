@@ -7,16 +7,16 @@
 
 #define WRAP_COLUMNS 80
 
-/* Appends the text's words, the first at column `at`, those of further lines at column `indent`; ends without a line
- * feed. A word longer than a line is not cut. Columns are counted in UTF-8 characters. */
+/* Appends the text with word wrap. The first line starts at column `at`, and further lines at `indent`. Adds no final
+ * line feed, and never splits a word. Columns are counted in UTF-8 characters. */
 void wrap_words(struct buffer *out, const char *text, int at, int indent);
-/* The same for a whole text: paragraphs are filled anew, lines that begin with a space (examples) stay as they are.
- * Ends with a line feed. */
+/* Rewraps each paragraph of the text. Lines that start with a space (examples) stay unchanged. The output ends with a
+ * line feed. */
 void wrap_text(struct buffer *out, const char *text);
 
-/* May this file get colours? Only a terminal, and not if NO_COLOR is set (to anything but nothing) or TERM is dumb. */
+/* Returns true if the output may be colored: it is a terminal, NO_COLOR is unset or empty, and TERM is not dumb. */
 bool wrap_coloured(FILE *to);
-/* Writes a usage text; where colours are allowed its headings ("Flags:" at the beginning of a line) are bold. */
+/* Writes a usage text. If color is allowed, its headings (such as "Flags:") are bold. */
 void wrap_put(FILE *to, const struct buffer *text);
 
 #endif

@@ -12,7 +12,7 @@ struct heap_node {
 };
 
 struct heap {
-    struct heap_node **nodes; /* zero-initialised is empty and valid */
+    struct heap_node **nodes; /* a zero-initialized heap is empty and valid */
     size_t count, capacity;
 };
 
@@ -24,6 +24,6 @@ static inline struct heap_node *heap_min(const struct heap *h)
     return h->count == 0 ? NULL : h->nodes[0];
 }
 void heap_free(struct heap *h);
-void heap_check(const struct heap *h); /* CHECKs that no node is due before the one above it */
+void heap_check(const struct heap *h); /* CHECKs that no node's key is less than its parent's */
 
 #endif

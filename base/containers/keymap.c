@@ -5,10 +5,10 @@
 #include <stdlib.h>
 
 #define FIRST_BUCKETS 16
-#define MOVE_PER_INSERT 4 /* the table doubles when full: 1 would do to be empty before the next doubling */
+#define MOVE_PER_INSERT 4 /* buckets rehashed per insertion; 1 would suffice to finish before the next doubling */
 
-/* A multiply-and-fold hash over 8-byte words: two multiplications for the usual key of 16 to 64 bytes would not spread
- * the high bits into the low ones, hence the 128-bit product folded at every step. */
+/* The hash multiplies and folds 8-byte words. A 64-bit product would not spread the high bits into the low ones for a
+ * typical key of 16 to 64 bytes, so every step folds the full 128-bit product. */
 static uint64_t fold(uint64_t a, uint64_t b)
 {
     __uint128_t product = (__uint128_t)a * b;
@@ -103,7 +103,7 @@ static void grow(struct keymap *m)
     size_t buckets = m->now.buckets == NULL ? FIRST_BUCKETS : (m->now.mask + 1) * 2;
     m->old = m->now;
     m->moved = 0;
-    /* calloc gives untouched pages for big tables: no time is spent on clearing them here. */
+    /* For a large table, calloc returns fresh pages from the kernel, so no time is spent clearing them here. */
     m->now = (struct keymap_table){.buckets = calloc(buckets, sizeof *m->now.buckets), .mask = buckets - 1};
     CHECK(m->now.buckets != NULL, "out of memory for %zu buckets", buckets);
 }

@@ -28,13 +28,13 @@ struct keymap {
 };
 
 void keymap_init(struct keymap *m, uint64_t seed);
-void keymap_free(struct keymap *m); /* the table only; the objects are their owner's */
+void keymap_free(struct keymap *m); /* frees only the table; the caller owns the objects */
 
-/* NULL = not there. */
+/* Returns NULL if the key is not in the map. */
 struct keymap_node *keymap_find(const struct keymap *m, struct bytes key);
-/* The key must not be in yet (the caller has looked). */
+/* The key must not be in the map yet. */
 void keymap_insert(struct keymap *m, struct keymap_node *node, struct bytes key);
-/* The node must be in. */
+/* The node must be in the map. */
 void keymap_remove(struct keymap *m, struct keymap_node *node);
 
 #endif

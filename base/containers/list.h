@@ -34,7 +34,7 @@ static inline void list_push_front(struct list *head, struct list *node)
     list_push_back(head->next, node);
 }
 
-/* Takes the node out of its list and leaves it a list of its own, so that taking it out twice does no harm. */
+/* Unlinks the node and reinitializes it, so that removing it twice is harmless. */
 static inline void list_remove(struct list *node)
 {
     node->prev->next = node->next;

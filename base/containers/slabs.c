@@ -1,5 +1,5 @@
-/* Blocks are aligned to their size, so an object's address gives its block's header. Blocks come from large regions, because
- * one mapping per block would exceed the kernel's limit on mappings. */
+/* Blocks are aligned to their size, so an object's address gives its block's header. Blocks come from large regions,
+ * because one mapping per block would exceed the kernel's limit on mappings. */
 #include "base/containers/slabs.h"
 #include "base/bytes.h"
 #include "base/check.h"
@@ -11,7 +11,7 @@
 #include <sys/mman.h>
 
 #define REGION_BLOCKS 512
-#define REGION_BYTES ((REGION_BLOCKS + 1) * SLABS_BLOCK) /* so that they can begin at a multiple of their size */
+#define REGION_BYTES ((REGION_BLOCKS + 1) * SLABS_BLOCK) /* one extra block leaves space for alignment */
 
 /* Under AddressSanitizer every object comes from malloc, with its exact size. */
 #define FROM_MALLOC(size) (ADDRESS_SANITIZER || (size) > SLABS_LARGEST)
@@ -21,10 +21,10 @@ struct slabs_object {
 };
 
 struct slabs_block {
-    struct slabs_block *next, *before; /* of those with room */
-    struct slabs_object *free;         /* objects that were given back */
-    uint32_t used;                     /* objects */
-    uint32_t fresh;                    /* offset of what was never given out */
+    struct slabs_block *next, *before; /* in the list of blocks with free space */
+    struct slabs_object *free;         /* freed objects */
+    uint32_t used;                     /* number of live objects */
+    uint32_t fresh;                    /* offset of the space that was never allocated */
 };
 
 /* --- regions ------------------------------------------------------------------------------------------------------ */
@@ -85,7 +85,7 @@ static void block_give_back(struct slabs *slabs, struct slabs_block *block)
     memory_give_back(block, SLABS_BLOCK);
 }
 
-/* --- those with room ---------------------------------------------------------------------------------------------- */
+/* --- the lists of blocks with free space -------------------------------------------------------------------------- */
 
 static void open_add(struct slabs_block **open, struct slabs_block *block)
 {
@@ -110,7 +110,7 @@ static bool has_room(const struct slabs_block *block, size_t size)
     return block->free != NULL || block->fresh + size <= SLABS_BLOCK;
 }
 
-/* --- objects ------------------------------------------------------------------------------------------------------- */
+/* --- objects ------------------------------------------------------------------------------------------------------ */
 
 static size_t rounded(size_t size)
 {
@@ -157,7 +157,7 @@ void slabs_free(struct slabs *slabs, void *object, size_t size)
     struct slabs_block *block = (struct slabs_block *)((uintptr_t)object & ~(uintptr_t)(SLABS_BLOCK - 1));
     bool had_room = has_room(block, size);
     CHECK(block->used > 0, "a object is given back twice");
-    /* The last block with room stays: it is likely to be wanted at once. */
+    /* Release an empty block, unless it is the only one of its size with free space: it would soon be needed again. */
     if (--block->used == 0 && *open != NULL && !(*open == block && block->next == NULL)) {
         if (had_room) {
             open_remove(open, block);

@@ -36,7 +36,7 @@ static void move_one(struct sort *s)
     s->right += !from_left;
 }
 
-/* At the end of a pass the arrays change places and runs are twice as long. */
+/* Swaps the two arrays and doubles the run length for the next pass. */
 static void end_pass(struct sort *s)
 {
     uint8_t *merged = s->to;

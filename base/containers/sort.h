@@ -8,18 +8,18 @@
 #include <stdint.h>
 
 struct sort {
-    uint8_t *from, *to; /* as long as each other */
+    uint8_t *from, *to; /* source and destination of this pass; equally long */
     size_t size, count;
     size_t width;            /* runs of this length are in order */
-    size_t left, right, out; /* the pair being merged: next of the left run, of the right run, next to write */
+    size_t left, right, out; /* next index in the left run, in the right run, and in the output */
     size_t left_end, right_end;
     bool done;
     int (*compare)(const void *a, const void *b); /* < 0, 0, > 0 */
 };
 
-/* items: `count` elements of `size` bytes in a heap array that sort_end gives back, or another instead. */
+/* Takes over `items`, a heap array of `count` elements of `size` bytes. sort_end may return a different array. */
 void sort_begin(struct sort *sort, void *items, size_t count, size_t size, int (*compare)(const void *, const void *));
-/* true = in order. Reduces *budget by the elements moved. */
+/* Returns true once the array is sorted. Subtracts the number of elements moved from *budget. */
 bool sort_step(struct sort *sort, size_t *budget);
 void *sort_end(struct sort *sort);
 

@@ -44,7 +44,7 @@ static int resolve_path(const char *path, struct address *out)
     return 0;
 }
 
-/* IPv4 if the name has such an address. */
+/* Picks the first IPv4 address, or the first address if there is none. */
 static void pick(const struct addrinfo *found, struct address *out)
 {
     const struct addrinfo *best = found;
@@ -91,7 +91,7 @@ int address_resolve(const char *host, int port, bool passive, struct address *ou
         return resolve_path(host, out);
     }
     int error = ask(host[0] == 0 && passive ? "::" : host, port, passive ? AI_PASSIVE : 0, out);
-    /* Name servers need not know it (RFC 6761), and an image without anything has no /etc/hosts. */
+    /* DNS servers need not resolve "localhost" (RFC 6761), and a minimal container image has no /etc/hosts. */
     return error != 0 && strcmp(host, "localhost") == 0 ? ask("127.0.0.1", port, 0, out) : error;
 }
 

@@ -21,14 +21,14 @@ struct address {
 /* "127.0.0.1:53412", "[::1]:53412"; "@" for an unnamed Unix socket, else its path. */
 void address_format(const struct address *address, char *out, size_t size);
 
-/* host as getaddrinfo takes it, "" = every address (dual-stack); port -1 = host is the path of a Unix socket. The zone
- * of an IPv6 address may follow "%25", as in a URL, or "%".
- * IPv4 is preferred where a name has both. May ask the resolver, and so may block. 0, or a getaddrinfo error (EAI_...). */
+/* Resolves a host with getaddrinfo, so it may block. "" means every address (dual-stack). If port is -1, host is the
+ * path of a Unix socket. An IPv6 zone may follow "%" or, as in a URL, "%25". IPv4 is preferred if a name has both
+ * families. Returns 0 or a getaddrinfo error (EAI_...). */
 int address_resolve(const char *host, int port, bool passive, struct address *out);
-/* The same without asking anybody: numeric addresses and paths only, EAI_NONAME for names. */
+/* Like address_resolve, but never blocks: takes only numeric addresses and paths. Returns EAI_NONAME for names. */
 int address_literal(const char *host, int port, struct address *out);
 
-/* "connection refused": strerror's text as Go has it. The returned text lives until the next call on the thread. */
+/* The errno's text in Go's wording, such as "connection refused". Valid until the thread's next call. */
 const char *address_error(int error_number);
 
 #endif

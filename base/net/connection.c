@@ -9,9 +9,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* A connection that always has more to say gets this many buffers a turn, then the others are served. */
+/* A connection writes at most this many buffers per event loop iteration, so that the others get served. */
 #define ROUNDS_A_TURN 4
-/* How long a closing connection takes in what the peer still sends (net/http waits as long). */
+/* How long a closing connection keeps reading and discarding the peer's input, as in Go's net/http. */
 #define LINGER_MS 500
 
 static ssize_t plain_read(struct connection *connection, uint8_t *out, size_t cap)
@@ -93,7 +93,7 @@ static void linger_over(struct loop_timer *timer)
     connection_close(container_of(timer, struct connection, linger));
 }
 
-/* What speaks over a connection whose protocol is done: nothing. */
+/* The protocol of a lingering connection discards all input. */
 static void discard(struct connection *c, struct bytes in)
 {
     (void)c, (void)in;
@@ -114,7 +114,7 @@ void connection_linger(struct connection *c)
     watch(c);
 }
 
-/* Writes; keeps what the socket does not take. False when the connection is gone or blocked. */
+/* Writes the data and buffers what the socket does not accept. Returns false if it is blocked or closed. */
 static bool write_out(struct connection *c, const uint8_t *data, size_t len)
 {
     while (len > 0) {
@@ -281,9 +281,9 @@ void connection_flush(struct connection *c)
     }
 }
 
-/* After a partition a member must not wait for a pause that had grown to seconds. TCP_RTO_MAX_MS is Linux 6.15's; where
- * it is missing, thin streams' first six pauses don't grow. Not for Unix sockets: all of them fail, and no harm is
- * done. */
+/* After a network partition heals, a member must not wait for a retransmission timeout that has grown to seconds.
+ * TCP_RTO_MAX_MS needs Linux 6.15. On older kernels, TCP_THIN_LINEAR_TIMEOUTS keeps the first six timeouts from
+ * growing. On a Unix socket all three calls fail, which is harmless. */
 void connection_urgent(struct connection *c, unsigned give_up_ms)
 {
     enum { RTO_MAX_MS = 44, LONGEST_PAUSE_MS = 1000 };
@@ -317,5 +317,5 @@ void connection_close_when_drained(struct connection *c)
         return;
     }
     c->close_when_drained = true;
-    connection_flush(c); /* when blocked, the flush comes with the drain */
+    connection_flush(c); /* if the socket is blocked, write_pending flushes later */
 }

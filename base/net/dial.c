@@ -40,7 +40,7 @@ static void stop(struct dial *d)
 static void on_timer(struct loop_timer *timer)
 {
     struct dial *d = container_of(timer, struct dial, timer);
-    char failure[sizeof d->failure]; /* the next attempt may begin in on_done */
+    char failure[sizeof d->failure]; /* a copy, because on_done may start another dial */
     if (d->failure[0] == 0) {
         snprintf(failure, sizeof failure, "dial %s: i/o timeout", d->where);
     } else {
@@ -66,7 +66,7 @@ static void note_failure(struct dial *d, const struct dial_attempt *attempt, int
     snprintf(d->failure, sizeof d->failure, "dial %s: connect: %s", where, address_error(error));
 }
 
-/* There is nothing left to try. Told in the next turn, also what failed inside dial_start. */
+/* Reports the failure from the timer, so that on_done is never called from inside dial_start. */
 static void fail_soon(struct dial *d)
 {
     loop_timer_set(d->loop, &d->timer, 0);
@@ -82,7 +82,7 @@ static void fail_lookup(struct dial *d, const char *host, const char *why)
 
 /* --- connecting --------------------------------------------------------------------------------------------------- */
 
-/* An address of the other family can't be the source; then the system chooses. */
+/* Binds to loop->dial_from. If its address family differs from the target's, the kernel picks the source. */
 static bool bind_source(const struct dial *d, const struct dial_attempt *a)
 {
     const struct address *from = d->loop->dial_from;
@@ -120,7 +120,7 @@ static bool any_under_way(const struct dial *d)
     return false;
 }
 
-/* Begins with the next address that can be tried; the one after it follows when the head start is over. */
+/* Starts the next usable address. The one after it starts when the head start expires. */
 static void go_on(struct dial *d)
 {
     bool begun = false;
@@ -158,12 +158,12 @@ static void on_writable(struct loop_fd *polled, int events)
     }
     int fd = a->fd.fd;
     loop_fd_watch(d->loop, &a->fd, 0);
-    a->fd.fd = -1; /* the owner's now */
+    a->fd.fd = -1; /* ownership passes to on_done */
     stop(d);
     d->on_done(d, fd, NULL);
 }
 
-/* The addresses are known. */
+/* Starts connecting, once the addresses are known. */
 static void begin_connect(struct dial *d)
 {
     for (size_t i = 0; i < d->count; i++) {
@@ -180,10 +180,10 @@ static void begin_connect(struct dial *d)
 
 /* --- names -------------------------------------------------------------------------------------------------------- */
 
-/* IPv4 first, as everywhere (address_resolve), then by turns. */
+/* Orders the addresses with IPv4 first, as in address_resolve, and then alternates between the families. */
 static void take_addresses(struct dial *d, const struct addrinfo *found)
 {
-    const struct addrinfo *next[2] = {found, found}; /* of IPv4, of the others */
+    const struct addrinfo *next[2] = {found, found}; /* cursors for IPv4 and for other families */
     bool others = false;
     while (d->count < DIAL_ADDRESSES && (next[0] != NULL || next[1] != NULL)) {
         const struct addrinfo **at = &next[others];

@@ -10,38 +10,38 @@
 #include "base/net/failure.h"
 #include "base/net/loop.h"
 
-#define DIAL_ADDRESSES 8 /* of a name; the rest isn't tried */
+#define DIAL_ADDRESSES 8 /* addresses tried per name; any others are ignored */
 
 struct lookup;
 struct dial;
 
 struct dial_attempt {
-    struct loop_fd fd; /* -1 or what is being connected */
+    struct loop_fd fd; /* the connecting socket, or -1 */
     struct dial *dial;
     struct address address;
 };
 
 struct dial {
     struct loop *loop;
-    struct lookup *lookup;   /* of a name, under way */
-    struct loop_fd resolved; /* a duplicate of its descriptor, which other dials may watch too */
-    struct loop_timer timer; /* the end of the time, or of what failed before a turn was over */
+    struct lookup *lookup;   /* the name lookup in progress */
+    struct loop_fd resolved; /* a duplicate of the lookup's descriptor, which other dials may watch too */
+    struct loop_timer timer; /* the timeout; also defers the report of an early failure */
     struct loop_timer head_start;
     struct dial_attempt attempts[DIAL_ADDRESSES];
-    size_t count, next;            /* attempts that there are; the first that hasn't begun */
+    size_t count, next;            /* number of addresses; index of the next one to try */
     char host[256];                /* the name that is being resolved */
-    char where[160];               /* "tcp 127.0.0.1:2379", "unix /path": what is or was tried first */
-    char failure[512];             /* the first; "" = none yet */
+    char where[160];               /* the first address: "tcp 127.0.0.1:2379", "unix /path" */
+    char failure[512];             /* the first error; "" = none yet */
     enum net_failure failure_kind; /* valid in on_done, if the attempt failed */
-    /* fd >= 0: connected, the owner's now. Otherwise failure is a text like Go's, of what failed first:
-     * "dial tcp 127.0.0.1:1: connect: connection refused". Comes in a later turn than dial_start. */
+    /* Called in a later event loop iteration than dial_start. On success, fd >= 0 and the owner must close it.
+     * Otherwise `failure` is the first error in Go's wording: "dial tcp 127.0.0.1:1: connect: connection refused". */
     void (*on_done)(struct dial *dial, int fd, const char *failure);
     void *owner;
 };
 
-/* Zeroed, then on_done and owner set, before the first start. Only one at a time. port -1: host is a path.
- * timeout_ms: for the name and all of its addresses. */
+/* Zero the struct and set on_done and owner before the first call. Only one dial may run at a time. If port is -1, host
+ * is a Unix socket path. timeout_ms covers the lookup and all addresses. */
 void dial_start(struct dial *dial, struct loop *loop, const char *host, int port, uint64_t timeout_ms);
-void dial_cancel(struct dial *dial); /* on_done does not come; no effect when none is under way */
+void dial_cancel(struct dial *dial); /* on_done is not called; no effect if no dial is running */
 
 #endif

@@ -12,16 +12,16 @@
 #include <unistd.h>
 
 #define ACCEPTS_A_TURN 16
-#define RETRY_MS 100 /* when there is no descriptor left: poll would report the waiting connection for ever */
+#define RETRY_MS 100 /* pause when out of descriptors, because poll would report the waiting connection forever */
 #define LOOK_MS 1000
-#define CALM_MS 10000 /* nobody has waited for so long: it is over */
+#define CALM_MS 10000 /* the overload is over when no connection has waited for this long */
 
 static bool full(const struct listener *l)
 {
     return l->limit != 0 && l->count >= l->limit;
 }
 
-/* The bound on the connections of all listeners together: the descriptors beyond it are for the process's own files. */
+/* Checks the limit shared by all listeners, which reserves descriptors for the process's own files. */
 static bool loop_full(const struct loop *loop)
 {
     return loop->max_connections != 0 && loop->connections >= loop->max_connections;
@@ -32,7 +32,7 @@ static void retry_later(struct listener *l)
     loop_timer_set(l->loop, &l->retry, loop_now_ms(l->loop) + RETRY_MS);
 }
 
-/* --- who waits for room ------------------------------------------------------------------------------------------- */
+/* --- logging connections that wait at the limit ------------------------------------------------------------------- */
 
 static bool no_room(const struct listener *l)
 {
@@ -119,9 +119,9 @@ static void connection_freed(struct connection *connection)
     gone_if_last(l);
 }
 
-/* Whoever is gone without a word (its machine was turned off, the network between ended) is asked after 30 s of
- * silence, and given up 135 s later: etcd's times. Not TCP_USER_TIMEOUT: it would also end who is there and doesn't
- * read for a while. */
+/* Detects vanished peers with TCP keepalive, using etcd's times: probes start after 30 s of silence, and the connection
+ * is dropped 135 s later. TCP_USER_TIMEOUT is not used, because it would also drop a live client that stops reading for
+ * a while. */
 static void watch_peer(int fd)
 {
     int on = 1, idle_s = 30, between_s = 15, questions = 9;
@@ -187,7 +187,7 @@ static int failed(int fd, const char *network, const char *where, const char *ca
     return -error;
 }
 
-/* A socket file that nobody listens on any more is removed, as etcd does it. */
+/* Like etcd, removes a socket file on which no process listens. */
 static void remove_stale(const struct address *address)
 {
     int probe = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);

@@ -15,20 +15,20 @@ struct listener {
     struct loop *loop;
     struct loop_fd fd;
     struct loop_later closing;
-    struct loop_timer retry; /* after EMFILE, or at the loop's limit */
+    struct loop_timer retry; /* resumes accepting after EMFILE or at the loop's connection limit */
     struct list connections; /* of connection.node */
-    size_t count, limit;     /* limit 0 = none; above it accepting pauses (etcd: RLIMIT_NOFILE - 150) */
+    size_t count, limit;     /* accepting pauses at `limit`; 0 = none (etcd: RLIMIT_NOFILE - 150) */
     bool paused, closed, gone;
-    bool starved;           /* the system had no descriptor for the last connection */
-    struct loop_timer look; /* whether somebody waits, while there is no room */
-    uint64_t told_ms;       /* since when, if the log was told; 0 = it was not */
-    uint64_t waited_ms;     /* when somebody was last seen waiting */
-    char address[128];      /* as bound: "127.0.0.1:2379"; the port is filled in when 0 was asked for */
+    bool starved;           /* the last accept failed for lack of descriptors or memory */
+    struct loop_timer look; /* checks for waiting connections while the listener is at a limit */
+    uint64_t told_ms;       /* when the limit warning was logged; 0 = no warning is active */
+    uint64_t waited_ms;     /* when a connection was last seen waiting */
+    char address[128];      /* the bound address, "127.0.0.1:2379", with the real port if 0 was requested */
     char *unlink_path;      /* Unix socket to remove on close */
-    struct tls *tls;        /* what its connections speak; NULL = plain text. Set before the first one comes */
-    /* A new connection: make the protocol. The connection has no protocol yet: call connection_switch. */
+    struct tls *tls;        /* NULL = plaintext. Set it before the first connection arrives */
+    /* Called for each new connection. It must give the connection a protocol with connection_switch. */
     void (*on_accept)(struct listener *listener, struct connection *connection);
-    /* After listener_close, when the last of its connections is freed: the listener's memory may go. May be NULL. */
+    /* Called after listener_close, once the last connection is freed. It may free the listener. May be NULL. */
     void (*on_gone)(struct listener *listener);
     void *owner;
 };

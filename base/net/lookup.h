@@ -14,9 +14,9 @@ struct lookup;
 struct lookup *lookup_start(const char *host, int port);
 /* Becomes readable when the lookup has ended, and stays so. It belongs to the lookup. */
 int lookup_fd(const struct lookup *lookup);
-/* After the end: getaddrinfo's result, and the addresses, which are valid until lookup_release. */
+/* Once the lookup has finished, returns getaddrinfo's result. *found is valid until lookup_release. */
 int lookup_result(const struct lookup *lookup, const struct addrinfo **found);
-/* At any time. It does not wait. */
+/* May be called at any time, and does not wait for the lookup to finish. */
 void lookup_release(struct lookup *lookup);
 
 #endif

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-/* --- how long turns are ------------------------------------------------------------------------------------------- */
+/* --- turn statistics ---------------------------------------------------------------------------------------------- */
 
 #define CPU_CLOCK_EACH_NS 100000
 #define SHORTEST_CLASS_NS 250000
@@ -19,7 +19,7 @@ static uint64_t cpu_clock_ns(void)
     return (uint64_t)clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
 }
 
-/* A turn took no more CPU than time, and no more than the thread did since the clock was last read. */
+/* Estimates the turn's CPU time as the smaller of its elapsed time and the CPU time since the clock was last read. */
 static void turn_over(struct loop *loop)
 {
     uint64_t time_ns = clock_monotonic_ns() - loop->now_ns;
@@ -42,8 +42,8 @@ static void turn_over(struct loop *loop)
 
 /* --- the turn ----------------------------------------------------------------------------------------------------- */
 
-/* Thousands may be due at once, of connections that came at once: the rest comes in the next turn, which begins without
- * sleep. */
+/* Stops at the time limit, because thousands of timers may be due at once if their connections arrived together. The
+ * next turn starts without sleeping and fires the rest. */
 static void fire_timers(struct loop *loop)
 {
     struct heap_node *first;
@@ -67,8 +67,8 @@ static bool run_hooks(struct loop *loop)
     return more;
 }
 
-/* Only what is on the list now: a flush that asks again gets its turn in the next round, after others were read. Those
- * that the turn has no time for are first in the next. */
+/* Runs only the flushes that are scheduled now. One that reschedules itself runs in the next turn, after other sockets
+ * were read. Flushes that miss the time limit go first in the next turn. */
 static void run_flushes(struct loop *loop)
 {
     struct list now, *node;
@@ -124,7 +124,7 @@ static void on_wake(struct loop_fd *fd, int events)
     uint64_t count;
     (void)events;
     ssize_t n = read(fd->fd, &count, sizeof count);
-    (void)n; /* nothing there: somebody read it already */
+    (void)n; /* a failure only means that the counter was already read */
 }
 
 /* How long the poll may sleep. */
@@ -152,7 +152,7 @@ static void serve_one(const struct epoll_event *event)
 {
     struct loop_fd *fd = event->data.ptr;
     if (fd == NULL) {
-        return; /* closed by an earlier one of this poll */
+        return; /* closed by an earlier callback of this poll */
     }
     bool broken = (event->events & (EPOLLERR | EPOLLHUP)) != 0;
     int events = ((event->events & EPOLLIN) != 0 || broken ? LOOP_READABLE : 0) |
@@ -175,8 +175,8 @@ static void poll_all(struct loop *loop, int64_t timeout_ms)
     loop->batch_count = n < 0 ? 0 : n;
 }
 
-/* What one poll found is served to its end, over several turns if it takes that long, before the next poll: so nobody
- * waits more than one round. */
+/* All events of one poll are handled before the next poll, over several turns if necessary. No socket therefore waits
+ * for more than one round. */
 void loop_step(struct loop *loop, int64_t timeout_ms)
 {
     if (!loop->uv_settled || uv_backend_timeout(&loop->uv) == 0) {
@@ -187,7 +187,7 @@ void loop_step(struct loop *loop, int64_t timeout_ms)
     }
     loop->now_ns = clock_monotonic_ns();
     loop->again = false;
-    atomic_store(&loop->woken, false); /* before the hooks look: a wake-up from here on is for the next turn */
+    atomic_store(&loop->woken, false); /* before the hooks run, so that a later wake-up causes another turn */
     while (!all_served(loop)) {
         serve_one(&loop->batch[loop->batch_at++]);
         if (loop_late(loop, LOOP_READ_NS)) {
@@ -199,7 +199,7 @@ void loop_step(struct loop *loop, int64_t timeout_ms)
 
 void loop_run(struct loop *loop)
 {
-    loop_uv_changed(loop); /* by whoever prepared the run */
+    loop_uv_changed(loop); /* the caller may have started libuv handles */
     while (!atomic_load(&loop->stopping)) {
         loop_step(loop, -1);
     }
@@ -247,11 +247,11 @@ void loop_wake(struct loop *loop)
     uint64_t one = 1;
     if (!atomic_exchange(&loop->woken, true)) {
         ssize_t n = write(loop->wake_fd.fd, &one, sizeof one);
-        (void)n; /* full = it is awake anyway */
+        (void)n; /* if the counter is full, the loop wakes up anyway */
     }
 }
 
-/* --- begin and end ------------------------------------------------------------------------------------------------ */
+/* --- setup and shutdown ------------------------------------------------------------------------------------------- */
 
 int loop_init(struct loop *loop)
 {
@@ -291,7 +291,7 @@ void loop_close(struct loop *loop)
     free(loop->write_buffer);
 }
 
-/* --- what can be hung on it --------------------------------------------------------------------------------------- */
+/* --- descriptors, timers, hooks and flushes ----------------------------------------------------------------------- */
 
 void loop_fd_watch(struct loop *loop, struct loop_fd *fd, int events)
 {

@@ -24,47 +24,47 @@
 #include <sys/epoll.h>
 #include <uv.h>
 
-/* Sockets that one poll asks for. As many as fit the processor's cache with their sessions and streams from the read to
- * the flush (some 12 KB each). */
+/* The maximum number of events per poll. The sessions and streams of this many sockets (about 12 KB each) stay in the
+ * CPU cache from the read to the flush. */
 #define LOOP_BATCH 64
 
-/* Room for one read of a socket, and for what one connection writes at once. Shared by all connections of the loop.
- * A read is as long as one call of the parser goes on: 16 KiB of the smallest requests is well below a millisecond. */
+/* Sizes of the read and write buffers, which all connections of the loop share. The read size bounds one call of the
+ * parser: 16 KiB of the smallest requests take well under a millisecond. */
 #define LOOP_READ_BYTES ((size_t)16 * 1024)
 #define LOOP_WRITE_BYTES ((size_t)96 * 1024)
 
-/* When a turn has lasted for so long, its parts leave the rest of their work to the next one: reading, what comes
- * between reading and writing, and writing. Turns stay short (architecture.md, law 4). */
+/* Time limits for the read, work and write phases, measured from the start of the turn. A phase that reaches its limit
+ * leaves the rest of its work to the next turn (architecture.md, law 4). */
 #define LOOP_READ_NS 500000
 #define LOOP_WORK_NS 900000
 #define LOOP_WRITE_NS 1200000
 
-/* How long turns were, in CPU time of the loop's thread. A turn is from the end of one poll to the start of the next,
- * so with all that callbacks, hooks and flushes did. The clock of CPU time is a system call; it is read once in 100 us
- * of work, so a turn is told too long by that much at most. */
+/* Statistics of turn durations, in CPU time of the loop's thread. A turn lasts from the end of one poll to the start of
+ * the next, including all callbacks, hooks and flushes. Reading the CPU clock is a system call, so it is read only once
+ * per 100 us of work, and a turn may be overestimated by that much. */
 #define LOOP_TURN_CLASSES 8
 struct loop_turns {
     uint64_t total, longest_ns;
-    uint64_t longer[LOOP_TURN_CLASSES]; /* longer[i]: those above 0.25 ms << i */
+    uint64_t longer[LOOP_TURN_CLASSES]; /* longer[i] counts the turns above 0.25 ms << i */
 };
 
 enum { LOOP_READABLE = 1, LOOP_WRITABLE = 2 };
 
-/* Embedded in its owner. Zeroed, then fd and on_event set. Level-triggered. */
+/* A level-triggered descriptor. Embed it in its owner, zero it, and set fd and on_event. */
 struct loop_fd {
     int fd;
-    int watched;                                      /* what is asked for now; 0 = it is not in the set */
-    void (*on_event)(struct loop_fd *fd, int events); /* an error or hang-up is told as all that is watched */
+    int watched;                                      /* the events being watched; 0 = not in the epoll set */
+    void (*on_event)(struct loop_fd *fd, int events); /* an error or hang-up reports all watched events */
 };
 
 struct loop {
     uv_loop_t uv;
     struct loop_fd uv_fd, wake_fd;
-    uv_async_t uv_alive; /* never sent: without an active handle uv_run would do nothing */
-    bool uv_settled;     /* libuv has registered what was started on it */
+    uv_async_t uv_alive; /* never signaled; without an active handle, uv_run would do nothing */
+    bool uv_settled;     /* libuv has run since the last loop_uv_changed */
     int epoll;
     atomic_bool woken;
-    struct epoll_event batch[LOOP_BATCH]; /* of the poll that is being served */
+    struct epoll_event batch[LOOP_BATCH]; /* the events of the last poll */
     int batch_at, batch_count;
     struct heap timers;
     struct list hooks;
@@ -74,13 +74,13 @@ struct loop {
     bool again;        /* the next poll doesn't sleep */
     atomic_bool stopping;
     uint8_t *read_buffer, *write_buffer;
-    bool reuse_port;                 /* other processes may listen where its listeners do */
-    const struct address *dial_from; /* source of its connections to others (dial.h); NULL = the system's choice */
-    size_t connections;              /* that its listeners have accepted, all together */
-    size_t max_connections;          /* while there are so many, none of them accepts; 0 = no limit */
-    struct loop_turns turns;         /* may be zeroed at any time, to count anew */
-    uint64_t cpu_ns;                 /* of this thread when it was last read */
-    uint64_t unread_ns;              /* time spent in turns since */
+    bool reuse_port;                 /* listeners set SO_REUSEPORT */
+    const struct address *dial_from; /* source address for outgoing connections (dial.h); NULL = any */
+    size_t connections;              /* open connections of all listeners together */
+    size_t max_connections;          /* all listeners pause at this many; 0 = no limit */
+    struct loop_turns turns;         /* may be zeroed at any time to restart the statistics */
+    uint64_t cpu_ns;                 /* the thread's CPU clock at the last reading */
+    uint64_t unread_ns;              /* time spent in turns since that reading */
 };
 
 int loop_init(struct loop *loop);   /* 0 or ERR_IO */
@@ -94,19 +94,19 @@ static inline uint64_t loop_now_ms(const struct loop *loop)
 {
     return loop->now_ns / 1000000;
 }
-/* Has this turn lasted for so long? */
+/* Returns true if the current turn has lasted longer than limit_ns. */
 static inline bool loop_late(const struct loop *loop, uint64_t limit_ns)
 {
     return clock_monotonic_ns() - loop->now_ns > limit_ns;
 }
 
-/* Whoever starts a libuv handle on loop->uv while the loop runs says so, or it may be polled late. */
+/* Call it after starting a libuv handle on loop->uv while the loop runs. Otherwise the handle may be polled late. */
 void loop_uv_changed(struct loop *loop);
 
-/* --- work for another thread, of libuv's pool --------------------------------------------------------------------- */
+/* --- work on libuv's thread pool ---------------------------------------------------------------------------------- */
 
-/* Embedded in its owner, with `run` and `done` set: run is called by that thread, done then on the loop. It cannot be
- * taken back: the owner lives until done. */
+/* Embed it in its owner, and set both functions. `run` is called on a pool thread, then `done` on the loop. The work
+ * cannot be canceled, so the owner must stay valid until `done`. */
 struct loop_work {
     uv_work_t uv;
     void (*run)(struct loop_work *work);
@@ -116,8 +116,8 @@ void loop_work_start(struct loop *loop, struct loop_work *work);
 
 /* --- descriptors (struct loop_fd) --------------------------------------------------------------------------------- */
 
-void loop_fd_watch(struct loop *loop, struct loop_fd *fd, int events); /* 0 = nothing any more */
-/* Takes it out and closes the descriptor. No event comes after it, also none that this poll had found already. */
+void loop_fd_watch(struct loop *loop, struct loop_fd *fd, int events); /* 0 = stop watching */
+/* Stops watching the descriptor and closes it. No further event is delivered, even from the current poll. */
 void loop_fd_close(struct loop *loop, struct loop_fd *fd);
 
 /* --- timers: embedded, allocation-free, cheap to set and to stop (most of them never fire) ------------------------ */
@@ -126,37 +126,37 @@ struct loop_timer {
     struct heap_node node; /* key: monotonic ms */
     void (*fire)(struct loop_timer *timer);
 };
-void loop_timer_set(struct loop *loop, struct loop_timer *timer, uint64_t at_ms); /* also moves a set one */
+void loop_timer_set(struct loop *loop, struct loop_timer *timer, uint64_t at_ms); /* may already be set */
 void loop_timer_stop(struct loop *loop, struct loop_timer *timer);                /* no effect if not set */
 
 /* --- hooks: run once a turn, in the order they were added --------------------------------------------------------- */
 
 struct loop_hook {
     struct list node;
-    /* Returns true if it has more work to do at once: then the next poll doesn't sleep. */
+    /* Returns true if more work is ready, so that the next poll does not sleep. */
     bool (*run)(struct loop_hook *hook);
 };
 void loop_hook_add(struct loop *loop, struct loop_hook *hook);
 void loop_hook_remove(struct loop *loop, struct loop_hook *hook);
 
-/* The next poll doesn't sleep: something was left for the next turn's hooks. On the loop's thread. */
+/* Keeps the next poll from sleeping, because work remains for the next turn. Call it only on the loop's thread. */
 void loop_again(struct loop *loop);
 
-/* Makes the loop take a turn soon. From any thread. */
+/* Wakes the loop for another turn. Any thread may call it. */
 void loop_wake(struct loop *loop);
 
-/* --- flush: asked for during a turn, done at its end -------------------------------------------------------------- */
+/* --- flushes: scheduled during a turn, run at its end ------------------------------------------------------------- */
 
 struct loop_flush {
     struct list node;
     void (*run)(struct loop_flush *flush);
 };
 void loop_flush_init(struct loop_flush *flush, void (*run)(struct loop_flush *));
-void loop_flush_schedule(struct loop *loop, struct loop_flush *flush); /* once a turn, however often it is asked for */
-void loop_flush_schedule_first(struct loop *loop, struct loop_flush *flush); /* the same, before all others */
+void loop_flush_schedule(struct loop *loop, struct loop_flush *flush);       /* repeated calls schedule it only once */
+void loop_flush_schedule_first(struct loop *loop, struct loop_flush *flush); /* ahead of the other flushes */
 void loop_flush_cancel(struct loop_flush *flush);
 
-/* --- later: once, when nothing of the turn is on the stack any more (freeing what callbacks up there touch) ------- */
+/* --- deferred calls: run after all callbacks of the turn, to free what those may still use ------------------------ */
 
 struct loop_later {
     struct list node;

@@ -26,7 +26,7 @@ static bool take(struct arena *arena, ns_msg message, const ns_rr *record, struc
         return false;
     }
     if (strcmp(host, ".") == 0 || res_hnok(host) == 0) {
-        return false; /* there is no such service, or what stands there is no host's name */
+        return false; /* "." means that the service is unavailable; other invalid host names are skipped too */
     }
     *out = (struct srv_record){.host = arena_printf(arena, "%s", host),
                                .priority = (uint16_t)ns_get16(data),
@@ -58,7 +58,7 @@ bool srv_parse(struct arena *arena, struct bytes message, struct srv_list *out)
     return true;
 }
 
-/* " on 127.0.0.1:53": the first that is asked. */
+/* Returns " on 127.0.0.1:53" for the first name server, or "" if that has no IPv4 address. */
 static const char *asked(struct arena *arena, const struct __res_state *resolver)
 {
     struct address server = {.len = sizeof(struct sockaddr_in)};

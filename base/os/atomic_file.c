@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* link(2) refuses a name that is taken. On a file system without hard links, a check has to do. */
+/* Renames without replacing, using link(2). A file system without hard links gets a non-atomic check instead. */
 static int rename_to_new(const char *from, const char *to)
 {
     if (link(from, to) == 0) {

@@ -1,12 +1,12 @@
-/* The one way to put a file or a directory in place: it is written under a temporary name, synced, renamed, and the rename
- * is synced. After a crash, the final name has the old content or the complete new one. The WAL does the same through its
- * own file layer (raft/wal/wal_fs.h), which the simulator replaces. */
+/* The one way to put a file or a directory in place: it is written under a temporary name, synced, renamed, and the
+ * rename is synced. After a crash, the final name has the old content or the complete new one. The WAL does the same
+ * through its own file layer (raft/wal/wal_fs.h), which the simulator replaces. */
 #ifndef BASE_OS_ATOMIC_FILE_H
 #define BASE_OS_ATOMIC_FILE_H
 
 enum atomic_file_mode {
     ATOMIC_FILE_REPLACE,
-    ATOMIC_FILE_REPLACE_LARGE, /* frees the old file gradually, because the WAL is on the same disk (base/os/deferred_unlink.h) */
+    ATOMIC_FILE_REPLACE_LARGE, /* frees the old file gradually, to spare the WAL (deferred_unlink.h) */
     ATOMIC_FILE_NEW,           /* fails with EEXIST if the name is taken */
 };
 

@@ -13,19 +13,19 @@ static inline int64_t clock_read_ns(clockid_t clock)
     return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
 }
 
-/* Since some moment before the start: for how long something takes. */
+/* Time since an arbitrary start, for measuring durations. */
 static inline uint64_t clock_monotonic_ns(void)
 {
     return (uint64_t)clock_read_ns(CLOCK_MONOTONIC);
 }
 
-/* Since 1970: for people, files and other machines. May step back. */
+/* Unix time, for display, files and other machines. It may jump backward. */
 static inline int64_t clock_wall_ns(void)
 {
     return clock_read_ns(CLOCK_REALTIME);
 }
 
-/* A signal may end it early. */
+/* Sleeps for ns. A signal may end the sleep early. */
 static inline void clock_rest_ns(uint64_t ns)
 {
     nanosleep(&(struct timespec){.tv_sec = (time_t)(ns / 1000000000), .tv_nsec = (long)(ns % 1000000000)}, NULL);

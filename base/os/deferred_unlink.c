@@ -16,8 +16,8 @@
 
 #define PIECE ((off_t)4 << 20)
 #define AMPLE_BYTES ((uint64_t)1 << 30)
-#define MOST_WAITING 16    /* files; beyond it they come faster than they go */
-#define OTHERS_NS 20000000 /* whoever removed it may be about to close a descriptor of its own */
+#define MOST_WAITING 16    /* with this many files queued, further ones are freed at once */
+#define OTHERS_NS 20000000 /* wait this long for the caller to close its own descriptor */
 
 struct discarded {
     struct list node;
@@ -34,15 +34,15 @@ static bool has_time(int fd, off_t size)
     return size > PIECE && atomic_load(&waiting) < MOST_WAITING && dir_free_bytes(fd) > AMPLE_BYTES + (uint64_t)size;
 }
 
-/* The kernel gives a lease for writing only to the one who alone has a file open or mapped. It would tell of a newcomer by a
- * signal, so that is one that does nothing. */
+/* Returns true if no other descriptor or mapping has the file, since only then does the kernel grant a write lease. A
+ * lease break would send a signal, so F_SETSIG selects SIGURG, which is ignored by default. */
 static bool is_alone(int fd)
 {
     return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_WRLCK) == 0 &&
            fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
 }
 
-/* The folder is synced first: no crash brings the name back with a part of the file. */
+/* Truncates the file in steps. The directory is synced first, so that a crash cannot bring back a truncated file. */
 static void cut_down(int fd, const char *path)
 {
     struct stat info;
@@ -76,7 +76,7 @@ static void *run(void *arg)
     return arg;
 }
 
-/* It ends with the process, which frees what is left. */
+/* The thread runs until the process exits. The kernel then frees any remaining files. */
 static void start(void)
 {
     mailbox_init(&box, NULL, NULL);
@@ -100,7 +100,7 @@ void deferred_unlink_close(int fd, const char *path)
     mailbox_post(&box, &file->node);
 }
 
-/* Takes the name from the file that has it. from: another one that is to have it; NULL = none. */
+/* Unlinks `path`, or renames `from` over it if `from` is not NULL. A large old file is freed gradually. */
 static int take_name(const char *path, const char *from)
 {
     struct stat info;

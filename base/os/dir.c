@@ -53,8 +53,8 @@ int dir_make_parents(const char *path)
     return rc;
 }
 
-/* File systems keep blocks back for root, which is who root is outside of all user namespaces: uid 0 of a container may
- * be anybody. Of nested ones only the innermost is told. */
+/* Returns true if this process is the host's root, for which file systems reserve blocks. uid 0 in a container may map
+ * to any user. With nested user namespaces, only the innermost mapping is visible. */
 static bool is_root(void)
 {
     unsigned long me = geteuid(), inside, outside, count;

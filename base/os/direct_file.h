@@ -1,6 +1,6 @@
-/* Reads what a file has on the disk, not what the page cache has of it (O_DIRECT). Where the file system refuses that, the
- * range is dropped from the page cache before it is read. The kernel keeps pages that are mapped or dirty, so those then
- * come from memory. */
+/* Reads a file from the disk, bypassing the page cache (O_DIRECT). If the file system refuses that, the range is
+ * dropped from the page cache before it is read. The kernel keeps mapped or dirty pages, so those still come from
+ * memory. */
 #ifndef BASE_OS_DIRECT_FILE_H
 #define BASE_OS_DIRECT_FILE_H
 
@@ -17,8 +17,8 @@ struct direct_file {
 
 /* 0, or -1 with errno. */
 int direct_file_open(struct direct_file *file, const char *path);
-/* data, len and offset are multiples of DIRECT_FILE_BLOCK. Returns the number of bytes read, which is less than len only
- * at the end of the file; or -1 with errno. */
+/* data, len and offset are multiples of DIRECT_FILE_BLOCK. Returns the number of bytes read, which is less than len
+ * only at the end of the file; or -1 with errno. */
 ssize_t direct_file_read(struct direct_file *file, void *data, size_t len, uint64_t offset);
 
 #endif

@@ -11,7 +11,7 @@ void *memory_map(size_t size)
 {
     void *memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     CHECK(memory != MAP_FAILED, "out of memory: %zu bytes", size);
-    madvise(memory, size, MADV_HUGEPAGE); /* a wish */
+    madvise(memory, size, MADV_HUGEPAGE); /* only a hint */
     return memory;
 }
 
@@ -28,7 +28,7 @@ void memory_give_back(void *memory, size_t size)
     }
 }
 
-/* A file with a number, or "max". Version 1 says "none" with a number that no machine has. */
+/* Reads a limit file, which holds a number or "max". cgroup v1 expresses "no limit" as a huge number. */
 static uint64_t read_limit(const char *folder, const char *name)
 {
     char path[4608];
@@ -43,8 +43,8 @@ static uint64_t read_limit(const char *folder, const char *name)
     return found == 1 ? limit : UINT64_MAX;
 }
 
-/* A group's own limit and those of all above. In a container its group is the root of what it sees, while the path may
- * still be the one that the machine knows: what of it isn't there has no limit, and the last step is the root. */
+/* The smallest limit of a cgroup and its ancestors. In a container, the cgroup is mounted at `root`, but its path may
+ * still be the host's. Missing directories therefore count as unlimited, and the walk ends at `root`. */
 static uint64_t limit_upwards(const char *root, const char *group, const char *name)
 {
     char folder[4352];
@@ -63,7 +63,7 @@ static uint64_t limit_upwards(const char *root, const char *group, const char *n
     }
 }
 
-/* "0::/path" of version 2, "4:memory:/path" of version 1, where controllers may share a line: "4:cpu,memory:/path". */
+/* Parses "0::/path" (v2) or "4:memory:/path" (v1). v1 controllers may share a line: "4:cpu,memory:/path". */
 static uint64_t limit_of_line(char *line, const char *root)
 {
     char *controllers = strchr(line, ':');

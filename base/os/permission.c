@@ -5,14 +5,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* None of our programs runs with a borrowed user, so the real one is asked for: the newer system call that takes the
- * effective one is refused by older container runtimes, as if the file were. */
+/* Checks with the real user ID, since no kedge program is setuid. Older container runtimes reject the newer system call
+ * that uses the effective ID, with an error that looks like a denied file. */
 static int lacks(const char *path, int mode)
 {
     return access(path, mode) == 0 ? 0 : errno;
 }
 
-/* False: it refuses, for a reason that permissions are. */
+/* Returns false if permissions or a read-only file system deny access to this path. */
 static bool given(struct arena *arena, const char *path, int mode, struct permission *lacking)
 {
     struct stat info;
@@ -24,7 +24,7 @@ static bool given(struct arena *arena, const char *path, int mode, struct permis
     }
     if ((failed != EACCES && failed != EPERM) || stat(path, &info) != 0 ||
         ((mode & X_OK) != 0 && !S_ISDIR(info.st_mode))) {
-        return true; /* a file in a folder's place has no right to be searched either */
+        return true; /* other errors, such as a file in place of a directory, are not about permissions */
     }
     lacking->own = info.st_uid == getuid();
     lacking->text = arena_printf(
@@ -33,7 +33,7 @@ static bool given(struct arena *arena, const char *path, int mode, struct permis
     return false;
 }
 
-/* Folder by folder, from the root on: the first that does not let through. */
+/* Checks each directory from the top down, and reports the first that denies access. */
 bool permission_given(struct arena *arena, const char *path, int mode, struct permission *lacking)
 {
     const char *above = *path == '/' ? "/" : ".";

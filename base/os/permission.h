@@ -5,15 +5,14 @@
 #include "base/arena.h"
 
 struct permission {
-    const char *path; /* what refuses: the one that was asked for, or a folder above it */
-    const char
-        *text;      /* "/data/x belongs to user 0 and group 0 (mode 0700), this process is user 1000 and group 1000" */
-    bool read_only; /* the file system is: nobody may */
-    bool own;       /* it is this process's user's, who took the right away */
+    const char *path; /* the path that denies access: the requested one or a parent directory */
+    const char *text; /* "/data/x is owned by user 0 and group 0 (mode 0700), but this process ..." */
+    bool read_only;   /* the file system is read-only */
+    bool own;         /* this process's user owns the path, but its mode denies access */
 };
 
-/* May this process use `path`? mode as access(2)'s; of a path that isn't there, may it be made? True: yes, or something
- * else is in the way. Otherwise *lacking says what refuses, in the arena. */
+/* Checks access to `path` with access(2)'s `mode` or, if it does not exist, whether it can be created. Returns false
+ * only if permissions or a read-only file system prevent that; *lacking then explains why, in the arena. */
 bool permission_given(struct arena *arena, const char *path, int mode, struct permission *lacking);
 
 #endif

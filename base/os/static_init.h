@@ -7,7 +7,7 @@
 #ifndef BASE_OS_STATIC_INIT_H
 #define BASE_OS_STATIC_INIT_H
 
-/* Called by the start of a program that was linked with -u static_init (`make static`), and by nobody else. */
+/* Runs as a constructor in programs linked with -u static_init (`make static`). Do not call it directly. */
 void static_init(void) __attribute__((constructor));
 
 #endif

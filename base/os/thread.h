@@ -6,9 +6,9 @@
 
 /* Returns 0 or an errno, for callers that can do without the thread. With `thread` NULL, the thread is detached. */
 int thread_try_start(pthread_t *thread, const char *name, void *(*run)(void *arg), void *arg);
-/* The same, but exits the process if the system refuses the thread. */
+/* Like thread_try_start, but exits the process on failure. */
 void thread_start(pthread_t *thread, const char *name, void *(*run)(void *arg), void *arg);
-/* For a thread that does long work: when it wakes up, it does not preempt the threads that serve clients (SCHED_BATCH). */
+/* Sets SCHED_BATCH for a thread with long work, so that it does not preempt the threads that serve clients. */
 void thread_set_background(void);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 
-/* 0, or the errno of what stopped it; some of it may be written then. */
+/* Returns 0 or an errno. After a failure, some of the data may have been written. */
 int write_all(int fd, struct bytes data);
 
 #endif

@@ -16,7 +16,7 @@
 
 #define LONGEST_REST_NS ((uint64_t)1000000000)
 
-/* Direct writes begin at multiples of a block in memory and in the file. Few blocks are not worth it. */
+/* Direct writes need block-aligned addresses and offsets. Below FEW bytes, they are not worth the effort. */
 enum { BLOCK = 4096, WINDOW = 1 << 20, FEW = 16 * BLOCK };
 
 static void rest(uint64_t ns)
@@ -50,7 +50,7 @@ int writeback_quickly(int fd, off_t before, off_t from, off_t end)
     return before < from ? writeback_wait(fd, before, from) : 0;
 }
 
-/* Its whole blocks, if the file system has direct writes. *done: how much that was. */
+/* Writes the whole blocks of the data with O_DIRECT, if the file system supports it. *done is the bytes written. */
 static int write_direct(int fd, const uint8_t *data, size_t len, size_t *done)
 {
     int flags = fcntl(fd, F_GETFL), error = 0;

@@ -5,17 +5,17 @@
 
 #include <sys/types.h>
 
-/* As much as is written before the disk is waited for. */
+/* The number of bytes to write between two waits for the disk. */
 #define WRITEBACK_BYTES ((off_t)2 << 20)
 
-/* Waits until the file's bytes from `from` to `end` are on the disk. 0 or an errno: a write that failed is told here and by
- * no later sync. Then leaves the disk to others for as long as that took. The file is not durable before fsync. */
+/* Waits until the bytes from `from` to `end` are written, then sleeps as long again to leave the disk to others.
+ * Returns 0 or an errno; a later sync does not report that error again. The file is not durable before fsync. */
 int writeback_file(int fd, off_t from, off_t end);
-/* For whoever is waited for: the disk begins with the bytes from `from` to `end`, and those from `before` to `from`, the piece
- * before, are waited for. So the disk is never idle, and a log's sync never has more than two pieces before it. */
+/* For urgent files: starts writing the bytes from `from` to `end`, and waits for the previous chunk, from `before` to
+ * `from`. The disk is then never idle, and a WAL sync never waits for more than two chunks. */
 int writeback_quickly(int fd, off_t before, off_t from, off_t end);
 
-/* Writes all of a new file, in the same way; past the page cache, as far as the file system can: nobody reads it soon. */
+/* Writes a whole new file with pacing. Bypasses the page cache if possible, because the file is not read soon. */
 int writeback_write(int fd, const void *data, size_t len);
 
 #endif

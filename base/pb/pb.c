@@ -1,20 +1,19 @@
-/* A protobuf decoder that fills protobuf-c's structs. protobuf-c's own decoder recurses without limit, does not
- * check UTF-8, rejects a known field with the wrong wire type, and replaces a repeated oneof message where Go merges
- * it. A member that decoded a Raft entry differently from the others would diverge, so this decoder follows Go's
- * protobuf:
+/* A protobuf decoder that fills protobuf-c's structs. protobuf-c's own decoder recurses without limit, does not check
+ * UTF-8, rejects a known field with the wrong wire type, and replaces a repeated oneof message where Go merges it. A
+ * member that decoded a Raft entry differently from the others would diverge, so this decoder follows Go's protobuf:
  *
  * - a known number with a wire type that doesn't fit is an unknown field, and skipped;
- * - repeated scalars are taken packed and unpacked, whatever the declaration says;
- * - a singular message (in a oneof too, if it is the member that is set) that comes again is merged, anything else
- *   that comes again replaces; another member of a oneof drops the one before;
+ * - repeated scalars are accepted packed and unpacked, whatever the declaration says;
+ * - a singular message field that occurs again is merged, also in a oneof; any other singular field is overwritten, and
+ *   a different member of a oneof replaces the previous one;
  * - enums are open, 32-bit values are the low half of the varint, a varint has at most 10 bytes and 64 bits;
  * - a group can only be unknown: it is skipped when its ends match.
  *
- * One loop with a stack of frames does both the scan and the unpacking: with an arena it stores, without one it only
- * looks. Memory is bounded by the input: a field of two bytes costs at most one struct and twice its slot in an array.
+ * One loop with a stack of frames does both the scan and the unpacking: without an arena, it only validates. Memory is
+ * bounded by the input: a field of two bytes costs at most one struct and twice its slot in an array.
  *
  * Two things differ from Go on purpose: unknown groups nest at most 100 deep, and a string with a NUL in it is refused,
- * because a C string would silently be another one. */
+ * because a C string would silently be truncated. */
 #include "base/pb/pb.h"
 #include "base/check.h"
 #include "base/error.h"
@@ -22,9 +21,9 @@
 #include <stdlib.h>
 
 enum {
-    DEPTH_MAX = 10000,     /* as Go's decoder: a txn nested deeper than its limit of operations is refused for that */
-    DEPTH_AT_ONCE = 32,    /* frames without asking the heap */
-    GROUP_DEPTH_MAX = 100, /* of unknown fields */
+    DEPTH_MAX = 10000,     /* as in Go, so that a deeply nested txn fails with "too many operations" */
+    DEPTH_AT_ONCE = 32,    /* frames available without an allocation */
+    GROUP_DEPTH_MAX = 100, /* nesting of unknown groups */
     FIELD_NUMBER_MAX = (1 << 29) - 1,
 };
 
@@ -46,12 +45,12 @@ struct decoder {
     const uint8_t *at, *begin;
     struct arena *arena; /* NULL: only scan */
     ProtobufCMessage *message;
-    size_t elements; /* how many more are allowed */
+    size_t elements; /* number of further fields allowed */
     unsigned depth, depth_max;
     const char *reason;
     struct frame *frames, first[DEPTH_AT_ONCE];
     unsigned capacity;
-    uint32_t groups[GROUP_DEPTH_MAX]; /* unknown ones that are open */
+    uint32_t groups[GROUP_DEPTH_MAX]; /* field numbers of the open unknown groups */
     unsigned group_depth;
 };
 
@@ -101,7 +100,7 @@ static inline bool read_fixed(struct decoder *d, const uint8_t *end, size_t size
     return true;
 }
 
-/* A tag: false for a number out of range, too. (Inside of an unknown group Go allows larger ones.) */
+/* Reads a tag, and fails if the field number exceeds `highest`. Go allows larger numbers inside an unknown group. */
 static inline bool read_tag(struct decoder *d, const uint8_t *end, uint32_t highest, uint32_t *number, enum wire *wire)
 {
     uint64_t tag;
@@ -149,7 +148,7 @@ static bool open_group(struct decoder *d, uint32_t number)
     return true;
 }
 
-/* The next field inside of an unknown group. */
+/* Skips the next field inside an unknown group. */
 static bool skip_in_group(struct decoder *d, const uint8_t *end)
 {
     uint32_t number;
@@ -177,7 +176,7 @@ static bool skip_field(struct decoder *d, const uint8_t *end, uint32_t number, e
 
 /* --- known fields ------------------------------------------------------------------------------------------------- */
 
-/* Ranges of numbers that follow one another; the fields stand in the order of their numbers. */
+/* Finds a field by number. field_ranges lists the runs of consecutive numbers, and `fields` is sorted by number. */
 static inline const ProtobufCFieldDescriptor *field_find(const ProtobufCMessageDescriptor *type, uint32_t number)
 {
     const ProtobufCIntRange *ranges = type->field_ranges;
@@ -227,7 +226,7 @@ static void *array_push(struct decoder *d, ProtobufCMessage *message, const Prot
     return *array + size * (*count)++;
 }
 
-/* Where the field's value goes; what is set beside it (a case, a has flag) is set. */
+/* Returns the address for the field's value, and sets the field's oneof case or `has` flag. */
 static inline void *member_slot(struct decoder *d, ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
 {
     if (field->label == PROTOBUF_C_LABEL_REPEATED) {
@@ -328,7 +327,7 @@ static void frames_grow(struct decoder *d)
 {
     struct frame *old = d->frames == d->first ? NULL : d->frames;
     size_t size = 2 * (size_t)d->capacity * sizeof *d->frames;
-    if (d->arena != NULL) { /* an unpacker may be left alone at any time */
+    if (d->arena != NULL) { /* an unpacker has no destructor, so use its arena */
         struct frame *larger = arena_alloc(d->arena, size);
         memcpy(larger, d->frames, size / 2);
         d->frames = larger;
@@ -368,7 +367,7 @@ static bool decode_message(struct decoder *d, struct frame *f, const ProtobufCFi
     }
     d->at = content.data;
     if (d->depth == d->capacity) {
-        frames_grow(d); /* f is gone from here on */
+        frames_grow(d); /* invalidates f */
     }
     d->frames[d->depth++] = (struct frame){.type = type, .message = message, .end = content.data + content.len};
     return true;
@@ -454,7 +453,7 @@ static void begin(struct decoder *d, const ProtobufCMessageDescriptor *type, str
     d->group_depth = 0;
 }
 
-/* At most `budget` fields. 1 = there are more; 0; ERR_MALFORMED. */
+/* Decodes at most `budget` fields. Returns 1 if fields remain, 0 when done, or ERR_MALFORMED. */
 static int decode(struct decoder *d, size_t budget, struct pb_fault *fault)
 {
     while (d->depth > 0) {
@@ -522,7 +521,7 @@ int pb_unpacker_step(struct pb_unpacker *u, size_t budget, ProtobufCMessage **me
 
 /* --- UTF-8 -------------------------------------------------------------------------------------------------------- */
 
-/* How many bytes the character at p takes, 0 if there is none: RFC 3629's table of allowed second bytes. */
+/* The length of the UTF-8 character at p, or 0 if it is invalid. Follows RFC 3629's table of allowed second bytes. */
 static size_t utf8_character(const uint8_t *p, size_t left)
 {
     uint8_t low = 0x80, high = 0xbf;

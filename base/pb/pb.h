@@ -13,10 +13,10 @@
 
 struct pb_limits {
     unsigned depth;  /* nested messages; 0 = 10,000, as Go's decoder */
-    size_t elements; /* fields in all, nested ones included; 0 = one for each byte of input */
+    size_t elements; /* total fields, including nested ones; 0 = one per byte of input */
 };
 
-/* Why a scan refused, as a text that never changes: etcd's own words where it has some (grpc.md "unparsable
+/* Why decoding failed. `reason` is a static string, with etcd's wording where it has one (grpc.md "unparsable
  * protobuf"): "proto: cannot parse invalid wire-format data", "string field contains invalid UTF-8". */
 struct pb_fault {
     const char *reason;
@@ -26,17 +26,17 @@ struct pb_fault {
 /* 0, or ERR_MALFORMED with *fault filled (fault may be NULL). Unknown fields are allowed and skipped. */
 int pb_scan(const ProtobufCMessageDescriptor *type, struct bytes in, struct pb_limits limits, struct pb_fault *fault);
 
-/* Scans, then unpacks into the arena. NULL when the scan refuses. bytes fields may point into the arena only, so `in`
- * may go away. Never call protobuf_c_message_free_unpacked on the result. */
+/* Validates and decodes into the arena. Returns NULL for invalid input. The result never points into `in`, so the
+ * caller may free that. Never call protobuf_c_message_free_unpacked on the result. */
 ProtobufCMessage *pb_unpack(const ProtobufCMessageDescriptor *type, struct bytes in, struct arena *arena,
                             struct pb_fault *fault);
-/* The same, but it gives up at the first field beyond the limits. */
+/* Like pb_unpack, but fails at the first field that exceeds the limits. */
 ProtobufCMessage *pb_unpack_within(const ProtobufCMessageDescriptor *type, struct bytes in, struct pb_limits limits,
                                    struct arena *arena, struct pb_fault *fault);
 
-/* The same in slices, for what may be long; `in` stays the caller's and must live as long;
- * the unpacker itself is in the arena. step: at most `budget`
- * fields (a packed one is one); 1 = there are more, and *message has those so far; 0 = *message is complete; ERR_MALFORMED as pb_unpack's NULL. */
+/* An incremental pb_unpack. The unpacker is allocated in the arena, and `in` must stay valid while it is used. A step
+ * decodes at most `budget` fields; a packed list counts as one. It returns 1 if fields remain (*message is then
+ * partial), 0 if *message is complete, or ERR_MALFORMED. */
 struct pb_unpacker;
 struct pb_unpacker *pb_unpacker_new(const ProtobufCMessageDescriptor *type, struct bytes in, struct arena *arena);
 int pb_unpacker_step(struct pb_unpacker *unpacker, size_t budget, ProtobufCMessage **message, struct pb_fault *fault);
@@ -63,27 +63,27 @@ static inline size_t pb_value_size(ProtobufCType type)
 }
 _Static_assert(sizeof(protobuf_c_boolean) == 4 && sizeof(int) == 4, "booleans and enums are as long as an int32");
 
-/* How many bytes the message takes packed, and packing it into exactly these. Fields ascending, proto3 zero values left
- * out, unknown fields last: protobuf-c's own bytes. */
+/* pb_size returns the encoded size, and pb_write encodes into exactly that many bytes. The output matches protobuf-c's:
+ * fields in ascending order, proto3 zero values omitted, unknown fields last. */
 size_t pb_size(const ProtobufCMessage *message);
 void pb_write(const ProtobufCMessage *message, uint8_t *out, size_t size);
 
-/* Is this field, which is not a repeated one, written? */
+/* Returns true if this non-repeated field would be encoded. */
 bool pb_is_set(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message);
 
-/* Packs into the arena / appends to a buffer. */
+/* pb_pack encodes into the arena. pb_append encodes at the end of a buffer. */
 struct bytes pb_pack(const ProtobufCMessage *message, struct arena *arena);
 void pb_append(struct buffer *out, const ProtobufCMessage *message);
 
-/* pb_pack in slices: the message must live as long, and must not change. step: at most `budget` messages and scalars,
- * fewer when they are long (256 bytes count as one); true = the bytes are there, in the arena. */
+/* An incremental pb_pack. The message must stay valid and unchanged meanwhile. A step encodes at most `budget` messages
+ * and scalars (each 256 bytes count as one more), and returns true once the result is in the arena. */
 struct pb_packer;
 struct pb_packer *pb_packer_new(const ProtobufCMessage *message, struct arena *arena);
 bool pb_packer_step(struct pb_packer *packer, size_t budget);
 struct bytes pb_packer_bytes(const struct pb_packer *packer);
 void pb_packer_free(struct pb_packer *packer);
 
-/* Is this UTF-8 (RFC 3629: no surrogates, no overlong forms, at most U+10FFFF)? */
+/* Returns true for valid UTF-8 (RFC 3629: no surrogates, no overlong forms, at most U+10FFFF). */
 bool utf8_valid(struct bytes text);
 
 #endif

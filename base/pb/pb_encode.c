@@ -12,7 +12,7 @@ enum { WIRE_VARINT = 0, WIRE_64 = 1, WIRE_BYTES = 2, WIRE_32 = 5 };
 static size_t message_size(const ProtobufCMessage *message);
 static uint8_t *message_write(const ProtobufCMessage *message, uint8_t *end);
 
-/* --- what is there ------------------------------------------------------------------------------------------------ */
+/* --- field presence ----------------------------------------------------------------------------------------------- */
 
 static bool is_zero(ProtobufCType type, const void *member)
 {
@@ -39,14 +39,14 @@ static inline const void *member_of(const ProtobufCMessage *message, unsigned of
     return (const uint8_t *)message + offset;
 }
 
-/* By far the most frequent case: one of the many messages that a message may have, and has not. */
+/* A fast check for by far the most common case: an optional message field that is not set. */
 static inline bool is_absent(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message)
 {
     return field->type == PROTOBUF_C_TYPE_MESSAGE && field->label != PROTOBUF_C_LABEL_REQUIRED &&
            *(const void *const *)member_of(message, field->offset) == NULL;
 }
 
-/* Is this field, which is not a repeated one, written? As protobuf-c decides it. */
+/* Returns true if this non-repeated field is encoded, by protobuf-c's rules. */
 static inline bool is_set(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message)
 {
     const void *member = member_of(message, field->offset);
@@ -124,7 +124,7 @@ static size_t with_length(size_t len)
     return varint_size(len) + len;
 }
 
-/* Without the tag. */
+/* The encoded size of a value, without its tag. */
 static size_t packed_size(ProtobufCType type, const void *member)
 {
     switch (type) {
@@ -199,7 +199,7 @@ static size_t message_size(const ProtobufCMessage *message)
     return size;
 }
 
-/* --- bytes, from the end: each function writes before `end` and returns where it began ---------------------------- */
+/* --- writing backward: each function writes before `end` and returns the new start -------------------------------- */
 
 static uint8_t *write_varint(uint64_t value, uint8_t *end)
 {
@@ -251,7 +251,7 @@ static uint8_t *value_write(ProtobufCType type, const void *member, uint8_t *end
     if (wire == WIRE_VARINT) {
         return write_varint(as_varint(type, member), end);
     }
-    return write_bytes(member, wire == WIRE_32 ? 4 : 8, end); /* little-endian, as the machine is */
+    return write_bytes(member, wire == WIRE_32 ? 4 : 8, end); /* assumes a little-endian machine */
 }
 
 static uint8_t *repeated_write(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message, uint8_t *end)
@@ -292,7 +292,7 @@ static uint8_t *message_write(const ProtobufCMessage *message, uint8_t *end)
     return end;
 }
 
-/* --- to the outside ----------------------------------------------------------------------------------------------- */
+/* --- public functions --------------------------------------------------------------------------------------------- */
 
 size_t pb_size(const ProtobufCMessage *message)
 {
@@ -322,17 +322,17 @@ void pb_append(struct buffer *out, const ProtobufCMessage *message)
 
 /* --- in slices ---------------------------------------------------------------------------------------------------- */
 
-/* A message that is being written, from its end on: fields below `field` are still to come, and of that one, if it is
- * repeated, the elements below `element`. */
+/* A message that is being written backward. The fields below index `field` remain to be written. Within a repeated
+ * field, the elements below index `element` remain. */
 struct pack_frame {
     const ProtobufCMessage *message;
     unsigned field;
     size_t element;
     bool in_field;
-    size_t end; /* how many bytes stood behind it */
+    size_t end; /* pb_packer.written when this message was entered */
 };
 
-/* The walk is done twice: once only to count, then into a room of that size. */
+/* Walks the message twice: first to compute the size, then to write into a buffer of that size. */
 struct pb_packer {
     struct arena *arena;
     const ProtobufCMessage *message;
@@ -376,7 +376,7 @@ static void pack_tag(struct pb_packer *p, const ProtobufCFieldDescriptor *field)
     pack_varint(p, (uint64_t)field->id << 3 | wire_type(field->type));
 }
 
-/* A value that is no message, with its tag. */
+/* Encodes a value other than a message, with its tag. */
 static void pack_value(struct pb_packer *p, const ProtobufCFieldDescriptor *field, const void *member)
 {
     size_t size = packed_size(field->type, member);
@@ -396,7 +396,7 @@ static void pack_packed(struct pb_packer *p, const ProtobufCFieldDescriptor *fie
     p->written += size;
 }
 
-/* The last element that is left of a repeated field. False: it is through. */
+/* Encodes the last remaining element of a repeated field. Returns false if none remains. */
 static bool pack_element(struct pb_packer *p, struct pack_frame *f, const ProtobufCFieldDescriptor *field)
 {
     struct repeated all = repeated_of(field, f->message);
@@ -421,7 +421,7 @@ static bool pack_element(struct pb_packer *p, struct pack_frame *f, const Protob
     return true;
 }
 
-/* The head of a nested message, once its content is there. */
+/* Writes the tag and length of a nested message, once its content is written. */
 static void pack_leave(struct pb_packer *p)
 {
     size_t length = p->written - p->frames[--p->depth].end;
@@ -467,7 +467,7 @@ struct pb_packer *pb_packer_new(const ProtobufCMessage *message, struct arena *a
     return p;
 }
 
-/* So many bytes that are copied cost as much as a field. */
+/* Copying this many bytes costs one unit of the budget, like a field. */
 #define BYTES_A_FIELD 256
 
 bool pb_packer_step(struct pb_packer *p, size_t budget)

@@ -6,7 +6,7 @@
 
 struct text {
     struct buffer *out;
-    size_t end; /* nothing begins behind it */
+    size_t end; /* no further output starts once out->len reaches this */
 };
 
 static void print_fields(struct text *text, const ProtobufCMessage *message);

@@ -5,9 +5,9 @@
 #include "base/bytes.h"
 #include <protobuf-c/protobuf-c.h>
 
-/* key:"a" value_size:3 , with a space behind each field. Repeated messages stand in one pair of brackets, as etcd has
- * them in a txn: success:<request_put:<key:"a" value_size:3 >>. Passwords are left out. Ends with "..." when it would
- * take more than about max_bytes: requests may have megabytes. */
+/* The format is `key:"a" value_size:3 `, with a space after each field. As in etcd's txn logs, repeated messages share
+ * one pair of brackets: success:<request_put:<key:"a" value_size:3 >>. Passwords are omitted. Requests can be megabytes
+ * long, so the output is cut with "..." after about max_bytes. */
 void pb_text(const ProtobufCMessage *message, struct buffer *out, size_t max_bytes);
 
 #endif

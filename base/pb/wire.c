@@ -14,7 +14,7 @@ int wire_next(struct bytes *in, struct wire_field *out)
     }
     uint64_t tag;
     size_t n = varint_get(*in, &tag);
-    /* Field numbers have 29 bits, 0 is none of them. */
+    /* Field numbers have 29 bits, and 0 is invalid. */
     if (n == 0 || tag > UINT32_MAX || tag >> 3 == 0) {
         return -1;
     }

@@ -10,13 +10,13 @@ enum { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
 
 struct wire_field {
     uint32_t tag;       /* number << 3 | wire type: compare with WIRE_TAG */
-    uint64_t number;    /* value of a varint or fixed field */
+    uint64_t number;    /* value of a varint or fixed64 field; 0 for fixed32 */
     struct bytes bytes; /* content of a WIRE_BYTES field, a view; its data pointer is never NULL */
 };
 
 #define WIRE_TAG(number, type) ((uint32_t)(number) << 3 | (type))
 
-/* Takes the next field off *in. 1; 0 at the end; -1 if it can't be parsed. */
+/* Consumes the next field of *in. Returns 1 for a field, 0 at the end, or -1 for malformed input. */
 int wire_next(struct bytes *in, struct wire_field *out);
 
 /* Writers. Each returns the bytes written. */

@@ -6,8 +6,8 @@
 
 enum base64_signs { BASE64_STANDARD /* + and / */, BASE64_URL /* - and _ */ };
 
-/* Decodes in place: the result is shorter. Padded: whole groups of four; otherwise a '=' is a fault. Line ends are
- * skipped, bits that the last sign has too many are not looked at. */
+/* Decodes in place, and updates *len. If `padded`, the input must be whole groups of four; otherwise '=' is an error.
+ * Line endings are skipped, and unused bits of the last character are ignored. */
 bool base64_decode(uint8_t *data, size_t *len, enum base64_signs signs, bool padded);
 
 #endif

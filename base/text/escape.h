@@ -17,7 +17,7 @@
  * and bytes that are not UTF-8 become \n, \x1b or \u202e. Printable text, backslashes included, is unchanged, so
  * escaping twice does no harm. */
 void escape_text(struct buffer *out, struct bytes text, size_t limit);
-/* The same into an array of `size` bytes, terminated by NUL. Returns `out`. */
+/* Like escape_text, but writes a NUL-terminated string into `size` bytes. Returns `out`. */
 const char *escape_text_into(char *out, size_t size, struct bytes text);
 /* Like escape_text, but in double quotes, with quotes and backslashes escaped: Go's %q. */
 void escape_quoted(struct buffer *out, struct bytes text, size_t limit);
@@ -29,7 +29,7 @@ void escape_json(struct buffer *out, struct bytes text, size_t limit);
 void escape_html(struct buffer *out, struct bytes text, size_t limit);
 
 /* The value of a Prometheus label, without its quotes. The result is ASCII: other bytes are shown as \xNN. A value that
- * is cut ends with "..." and a checksum of the whole text, because a page must not have the same series twice. */
+ * is cut ends with "..." and a checksum of the whole text, because /metrics must not have the same series twice. */
 void escape_label(struct buffer *out, struct bytes text, size_t limit);
 
 #endif

@@ -4,9 +4,9 @@
 
 #include "base/bytes.h"
 
-/* What is no UTF-8 becomes U+FFFD, byte by byte. */
+/* Each byte of invalid UTF-8 becomes U+FFFD. */
 void gojson_string(struct buffer *out, struct bytes text);
-/* A []byte: in base64. */
+/* Writes the bytes as a base64 string, as Go does for []byte. */
 void gojson_bytes(struct buffer *out, struct bytes content);
 
 #endif

@@ -50,8 +50,8 @@ static const char *skip_base_prefix(const char *digits, int *base)
 
 enum number_fault { NUMBER_OK, NUMBER_SYNTAX, NUMBER_RANGE };
 
-/* The digits of a number without a sign, up to the first thing that is wrong. In base 0 one underscore may stand
- * between two of them, and behind the prefix; that they stand well is looked at last. */
+/* Parses an unsigned number, and returns the first error. In base 0, a single underscore may separate two digits or
+ * follow the prefix. Misplaced underscores are reported only if there is no other error. */
 static enum number_fault parse_digits(const char *text, int base, int bits, uint64_t *out)
 {
     uint64_t value = 0, max = UINT64_MAX >> (64 - bits);
@@ -155,7 +155,7 @@ static const struct unit *find_unit(struct bytes name)
 struct decimal {
     uint64_t whole;
     uint64_t fraction;
-    double scale; /* of the fraction */
+    double scale; /* the fraction's value is fraction / scale */
 };
 
 /* One number such as "1", "1.5" or ".5". False when there is none or it is too large. */

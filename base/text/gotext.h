@@ -16,22 +16,22 @@ const char *gotext_bool(struct arena *arena, const char *text, bool *out);
 /* time.ParseDuration: "1h2m3.5s", "-10ms", "0". Nanoseconds. */
 const char *gotext_duration(struct arena *arena, const char *text, int64_t *out_ns);
 
-/* Was this error "value out of range"? (Package flag words it differently from the others.) */
+/* Returns true for a "value out of range" error, which Go's flag package words differently from other errors. */
 bool gotext_is_range_error(const char *error);
 
 /* strconv.Quote, which is also %q: "a\x01\"b\"". Bytes that are not UTF-8 become \x escapes. */
 void gotext_quote(struct buffer *out, struct bytes text);
 const char *gotext_quoted(struct arena *arena, const char *text);
-/* %q of several: ["a" "b"]. */
+/* Go's %q of a list of strings: ["a" "b"]. */
 const char *gotext_quoted_list(struct arena *arena, const char *const *texts, size_t count);
 /* time.Duration.String: "1m0s", "1.5ms", "0s". */
 void gotext_print_duration(struct buffer *out, int64_t ns);
 
 /* unicode.IsPrint, roughly that of strconv.Quote: letters, marks, numbers, punctuation, symbols and the ASCII space. */
 bool gotext_is_print(uint32_t rune);
-/* `named`: pairs of a character and the letter that stands for it behind a backslash. False = it is not among them. */
+/* Appends the rune's backslash escape, or returns false. `named` lists pairs of a character and its escape letter. */
 bool gotext_escape_named(struct buffer *out, uint32_t rune, const char *named);
-/* The first code point of valid or broken UTF-8: its length in bytes, or 0 when the first byte begins no valid one. */
+/* Decodes the first code point. Returns its length in bytes, or 0 if the text starts with invalid UTF-8. */
 size_t gotext_decode_rune(struct bytes text, uint32_t *rune);
 void gotext_append_rune(struct buffer *out, uint32_t rune);
 

@@ -8,12 +8,12 @@ struct scan {
     struct arena *arena;
     const char *reason;
     unsigned depth;
-    uint64_t objects[JSON_SCAN_DEPTH / 64 + 1]; /* bit d: is level d an object? */
+    uint64_t objects[JSON_SCAN_DEPTH / 64 + 1]; /* bit d is set if level d is an object */
 };
 
-/* --- what is wrong ------------------------------------------------------------------------------------------------ */
+/* --- errors ------------------------------------------------------------------------------------------------------- */
 
-/* The byte as Go quotes a character: each byte above ASCII stands for the character of that number. */
+/* Quotes a byte as Go quotes a character. A byte above ASCII is treated as the code point of the same value. */
 static const char *quote(uint8_t c, struct arena *arena)
 {
     static const char named[] = "\a\b\f\n\r\t\v", letters[] = "abfnrtv";
@@ -163,7 +163,7 @@ static bool open(struct scan *s)
     return true;
 }
 
-/* "name": of the next member */
+/* Scans the name and the colon of an object's next member. */
 static bool name(struct scan *s)
 {
     if (!next_is(s, '"')) {
@@ -200,7 +200,7 @@ static bool scalar(struct scan *s)
     return fail(s, "looking for beginning of value");
 }
 
-/* What opens is followed by the begin of its first value; what has nothing in it is closed at once. */
+/* Opens nested objects and arrays until it has scanned a scalar, or an empty object or array. */
 static bool begin_value(struct scan *s)
 {
     skip_space(s);
@@ -221,7 +221,7 @@ static bool begin_value(struct scan *s)
     return scalar(s);
 }
 
-/* After a value: closes what ends, and says in *more whether another value comes. */
+/* Closes the objects and arrays that end after a value. Sets *more if another value follows. */
 static bool after_value(struct scan *s, bool *more)
 {
     *more = false;

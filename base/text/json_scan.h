@@ -6,11 +6,11 @@
 #include "base/arena.h"
 #include "base/bytes.h"
 
-#define JSON_SCAN_DEPTH 10000 /* nested objects and arrays, as Go's limit */
+#define JSON_SCAN_DEPTH 10000 /* nesting limit for objects and arrays, as in Go */
 
-/* Scans the first value of the text; what follows it is nobody's business. *length: bytes up to its end, 0 if there is
- * nothing but white space. Returns 0, or ERR_INVALID with *reason in the arena. Iterative: memory is one bit a level.
- * Strings are not checked for UTF-8 (Go replaces what is not). */
+/* Scans the first value of the text, and ignores the rest. *length is the offset of its end, or 0 if there is only
+ * white space. Returns 0, or ERR_INVALID with *reason in the arena. The scan is iterative, with one bit per nesting
+ * level. Strings are not checked for UTF-8, because Go replaces invalid bytes. */
 int json_scan(struct bytes text, struct arena *arena, size_t *length, const char **reason);
 
 #endif

@@ -54,7 +54,7 @@ static enum json_string join_pair(const uint8_t **at, const uint8_t *limit, uint
     return JSON_STRING_OK;
 }
 
-/* At "uXXXX". */
+/* Decodes a \u escape. *at points to the "u". */
 static enum json_string unicode(const uint8_t **at, const uint8_t *limit, struct buffer *out, struct bytes *escape)
 {
     uint32_t c = hex4(*at + 1);
@@ -103,11 +103,11 @@ bool json_value_base64(uint8_t *data, size_t *len)
     return base64_decode(data, len, url ? BASE64_URL : BASE64_STANDARD, *len % 4 == 0);
 }
 
-/* --- whole numbers ------------------------------------------------------------------------------------------------ */
+/* --- integers ----------------------------------------------------------------------------------------------------- */
 
 struct number {
     bool negative;
-    char digits[32]; /* without the point, without zeros at the front */
+    char digits[32]; /* without the decimal point and leading zeros */
     size_t count;
     long exponent; /* value = digits x 10^exponent */
 };
@@ -118,7 +118,7 @@ static bool ends_number(uint8_t c)
     return !letter && !digit && c != '-' && c != '+' && c != '.' && c != '_';
 }
 
-/* JSON's grammar of numbers; digits beyond what fits are refused, as no whole number of 64 bits has so many. */
+/* Parses JSON's number grammar. Rejects more significant digits than fit, since no 64-bit integer has that many. */
 static bool read_number(struct bytes text, struct number *out)
 {
     const uint8_t *p = text.data, *end = p + text.len;
@@ -129,7 +129,7 @@ static bool read_number(struct bytes text, struct number *out)
         return false;
     }
     bool fraction = false;
-    size_t zeros = 0; /* at the end so far: they count only if another digit follows */
+    size_t zeros = 0; /* trailing zeros so far; stored only if another digit follows */
     for (; p < end && ((*p >= '0' && *p <= '9') || (*p == '.' && !fraction)); p++) {
         if (*p == '.') {
             fraction = true;

@@ -6,17 +6,17 @@
 
 enum json_string { JSON_STRING_OK, JSON_STRING_NOT_UTF8, JSON_STRING_SURROGATE, JSON_STRING_SHORT };
 
-/* Appends what stands between the quotes, escapes resolved. `quoted` was scanned (base/text/json_scan.h). A \u escape
- * must be no surrogate, or a pair: else *escape is where it begins; SHORT = fewer than six bytes are left for the
- * pair. With `escape` NULL, a lone surrogate becomes U+FFFD instead. */
+/* Appends the unescaped content of a string that json_scan has validated. A lone surrogate is an error: *escape then
+ * points to the escape after it, and JSON_STRING_SHORT means that fewer than six bytes remain for the pair. If `escape`
+ * is NULL, a lone surrogate becomes U+FFFD instead. */
 enum json_string json_value_string(struct bytes quoted, struct buffer *out, struct bytes *escape);
 
-/* Decodes base64 in place: the result is shorter. Either alphabet, but not both; with padding, or, if the length is no
- * multiple of four, without; line ends are skipped. */
+/* Decodes base64 in place, and updates *len. Accepts either alphabet, but not a mix. Padding is optional: a length that
+ * is not a multiple of four means unpadded input. Line endings are skipped. */
 bool json_value_base64(uint8_t *data, size_t *len);
 
-/* A number that is whole: digits, or with fraction or exponent ("1e3", "5.0"), exactly. False if it is not, or out of
- * range of so many bits. `text` may go on after the number with a delimiter. */
+/* Parses an exact integer, which may have a fraction or exponent ("1e3", "5.0"). Returns false if the number is not an
+ * integer or does not fit in `bits` bits. A delimiter and further text may follow the number. */
 bool json_value_integer(struct bytes text, bool is_signed, unsigned bits, uint64_t *out);
 
 #endif

@@ -11,7 +11,7 @@ static bool is_blank(uint8_t c)
     return c == ' ' || c == '\t';
 }
 
-/* Returns the next line without its line ending and trailing blanks. */
+/* Returns the next line without its line ending and trailing spaces or tabs. */
 static struct bytes take_line(struct pem_reader *reader)
 {
     const uint8_t *newline = memchr(reader->data, '\n', reader->len);

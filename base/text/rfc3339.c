@@ -8,7 +8,7 @@
 
 #define DIGITS "0123456789"
 
-/* Digits behind the ninth are left out. */
+/* Digits after the ninth are ignored. */
 static const char *take_fraction(const char *text, int64_t *nanoseconds)
 {
     size_t digits = strspn(text, DIGITS);

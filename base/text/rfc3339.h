@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-/* What stands behind the time with which the text begins; or NULL: it begins with none. */
+/* Parses the timestamp at the start of the text. Returns a pointer to the rest, or NULL if there is no timestamp. */
 const char *rfc3339_parse(const char *text, int64_t *seconds, int64_t *nanoseconds);
 
 #endif

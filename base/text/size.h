@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* "200000", "1GiB", "500MB": false = it is none of these. */
+/* Parses sizes such as "200000", "1GiB" and "500MB". Returns false for invalid input. */
 bool size_parse(const char *text, uint64_t *out);
 
 #endif

@@ -21,17 +21,17 @@ struct url_list {
     size_t count;
 };
 
-/* Each text is one URL. Here none is dropped that comes twice. NULL, or the error text. */
+/* Parses one URL from each text, and keeps duplicates. Returns NULL, or the error text. */
 const char *url_list_of(struct arena *arena, char *const *texts, size_t count, struct url_list *out);
-/* Comma-separated; each is kept once. NULL, or the error text (in the arena, as the rest is). */
+/* Parses a comma-separated list into the arena, and drops duplicates. Returns NULL, or the error text. */
 const char *url_list_parse(struct arena *arena, const char *text, struct url_list *out);
-/* "a,b": the texts again. */
+/* Joins the URLs with commas. */
 const char *url_list_text(struct arena *arena, const struct url_list *list);
 bool url_list_has(const struct url_list *list, const char *text);
 bool url_list_equal(const struct url_list *a, const struct url_list *b);
 
-/* Is the host an IP address or "localhost", as etcd demands of an address to listen on? Unlike etcd, this accepts an
- * IPv6 address with a zone. */
+/* Returns true if the host is an IP address or "localhost", as etcd requires of a listen address. Unlike etcd, this
+ * accepts an IPv6 address with a zone. */
 bool url_can_bind(const struct url *url);
 
 #endif

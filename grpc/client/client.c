@@ -257,8 +257,8 @@ static void dial_idle(struct client *c)
     }
 }
 
-/* A call without a deadline may take any time once it has a connection, because keepalive pings detect a server that stops
- * answering. Until then its deadline timer limits the wait for the connection. */
+/* A call without a deadline may take any time once it has a connection, because keepalive pings detect a server that
+ * stops responding. Until then its deadline timer limits the wait for the connection. */
 static void limit_wait(struct client_call *call, bool connected)
 {
     struct client *c = call->client;

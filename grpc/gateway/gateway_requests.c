@@ -220,8 +220,7 @@ void gateway_requests_begin(struct gateway_requests *requests)
     }
 }
 
-/* Takes over the message's buffer if nothing else waits. That is the usual case for a large message, and saves a
- * copy. */
+/* Saves a copy by taking over the message's buffer if nothing else waits, as is usual for a large message. */
 static void add_message(struct gateway_requests *requests)
 {
     struct buffer message = websocket_take_message(&requests->frames);

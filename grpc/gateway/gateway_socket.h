@@ -10,8 +10,7 @@
 bool gateway_socket_requested(const struct http1_request *request);
 /* Completes the handshake. If the request is invalid, responds with an error and returns false. */
 bool gateway_socket_accept(struct http1_request *request);
-/* The token from the subprotocol "Bearer, TOKEN", which browsers use because they cannot set headers. data NULL =
- * none. */
+/* The token from the subprotocol "Bearer, TOKEN"; data NULL = none. Browsers use it, as they cannot set headers. */
 struct bytes gateway_socket_token(const struct http1_request *request);
 /* The token in the cookie "token", as etcd takes it for a WebSocket. data is NULL if there is none, or if a page of
  * another host opened the socket: a browser attaches the cookie whichever page asks. */

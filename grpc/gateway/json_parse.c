@@ -193,8 +193,7 @@ static bool invalid(struct parser *p, const ProtobufCFieldDescriptor *field, str
                                 (const char *)token.data));
 }
 
-/* Returns true if the value must be encoded. Defaults are omitted, except in lists and oneofs, where presence
- * matters. */
+/* Default values are not encoded, except in lists and oneofs, where their presence matters. */
 static bool written(const ProtobufCFieldDescriptor *field, bool is_default)
 {
     return !is_default || field->label == PROTOBUF_C_LABEL_REPEATED || (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF);

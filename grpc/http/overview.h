@@ -30,7 +30,7 @@ void overview_report(const Kedgepb__Overview *overview, bool color, struct buffe
  * tables follow, and the caller clips them. */
 void overview_window(const Kedgepb__Overview *overview, bool color, size_t lines, size_t columns, struct buffer *out);
 
-/* --- overview_findings.c -------------------------------------------------------------------------------------------- */
+/* --- overview_findings.c ------------------------------------------------------------------------------------------ */
 
 /* "ok", "warning" or "critical". */
 const char *overview_severity(Kedgepb__Severity severity);

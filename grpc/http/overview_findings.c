@@ -30,7 +30,7 @@ static bool is_in_summary(const Kedgepb__Overview *o, const char *note)
     return strstr(o->sentence, note) != NULL;
 }
 
-/* --- the full report ------------------------------------------------------------------------------------------------ */
+/* --- the full report ---------------------------------------------------------------------------------------------- */
 
 /* Members that report their cluster ID are new enough to serve the guide. */
 static const char *guide_of(struct arena *arena, const Kedgepb__Overview *o)

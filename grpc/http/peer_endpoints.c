@@ -36,8 +36,7 @@ static bool is_from_member(struct core *core, struct http1_request *request)
             return true;
         }
     }
-    /* A new member does not know its peers until it applies its own addition, but its status is needed most if that
-     * stalls. */
+    /* Until a new member applies its own addition, it accepts any sender. Its status matters most if that stalls. */
     return kv_member(core_kv(core), core_member_id(core)) == NULL;
 }
 

@@ -180,8 +180,7 @@ static void heard(struct core_peer_call *call)
         peer->member->clock_ahead_ms =
             said == NULL ? 0 : said->wall_ms - core_wall_ms(page->core) + (int64_t)(took_ms / 2);
     } else if (call->error == 0 && call->status != 403 && call->status != 412) {
-        /* The member is reachable but has no stats, for example because it runs etcd. A 403 or 412 counts as no
-         * response. */
+        /* The member is up but has no stats, for example because it runs etcd. 403 and 412 count as no response. */
         peer->member->said = vitals_new(&page->arena, Vitals, vitals);
     }
     one_less(page);

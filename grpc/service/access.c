@@ -34,8 +34,7 @@ static struct auth *users(const struct services *services)
     return kv_auth(core_kv(services->core));
 }
 
-/* Copies the name into the call's arena. This runs for every request, and arena_printf would add 10% to a token
- * check. */
+/* Copies the name into the call's arena. This runs per request, and arena_printf would add 10% to a token check. */
 static const char *keep_name(struct call *call, struct bytes name)
 {
     char *text = arena_alloc(&call->arena, name.len + 1);
@@ -271,8 +270,7 @@ static void wait(struct door *door, struct call *call, const ProtobufCMessage *r
     }
 }
 
-/* Returns true if this member may not have applied the token's entry yet. A simple token ends in the index before
- * it. */
+/* Returns true if this member may not have applied the token's entry. A simple token ends in the index before it. */
 static bool token_is_ahead(const struct services *services, const struct call *call)
 {
     struct bytes token = token_of(call);

@@ -15,7 +15,7 @@ struct lease_answer {
     struct service_task task;
     struct call_source source;
     struct services *services;
-    struct call *call; /* NULL once the call has ended and only freeing remains */
+    struct call *call; /* NULL once the call has ended */
     struct lease_query *query;
     bool keys;
     int64_t id, ttl_s, granted_ttl_s; /* the lease whose keys are listed */

@@ -1,7 +1,7 @@
-/* The grpc.health.v1.Health service. A member reports that it is not serving when it has had no leader for a long
- * time, when its disk is stalled or full, or when its files are missing, so that load balancers and clients go
- * elsewhere. A restart fixes none of these. Liveness probes should therefore check the service "liveness", which is healthy whenever the member
- * responds (as "" always is in etcd). */
+/* The grpc.health.v1.Health service. A member reports that it is not serving when it has had no leader for a long time,
+ * when its disk is stalled or full, or when its files are missing, so that load balancers and clients go elsewhere. A
+ * restart fixes none of these. Liveness probes should therefore check the service "liveness", which is healthy whenever
+ * the member responds (as "" always is in etcd). */
 #include "grpc/service/services.h"
 
 #include "grpc/health.pb-c.h"

@@ -84,8 +84,7 @@ static int permit_key(struct ttl_call *ttl, struct bytes key)
                       : auth_permit(kv_auth(core_kv(ttl->services->core)), &who, AUTH_READ, key, (struct bytes){0});
 }
 
-/* Checks each returned key again, because the leader may report keys that this member's permission check did not
- * see. */
+/* Checks the returned keys again, because the leader may report keys that the local permission check did not see. */
 static void answer_time_to_live(struct lease_permit *permit, int error)
 {
     struct ttl_call *ttl = container_of(permit, struct ttl_call, permit);

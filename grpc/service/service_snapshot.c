@@ -160,8 +160,7 @@ void service_snapshot(void *service, struct call *call, const ProtobufCMessage *
     static const struct snapshot_consumer target = {.ready = ready, .failed = failed, .closed = closed};
     (void)message;
     struct services *services = service;
-    /* A degraded member's snapshot would lack the others' newer writes. Without a leader, it may be the only copy
-     * left. */
+    /* A degraded member's snapshot lacks the others' newer writes. Without a leader, it may be the only copy. */
     if (core_degraded(services->core) && core_raft_status(services->core).leader != RAFT_NONE) {
         call_fail(call, ERR_MEMBER_FULL);
         return;

@@ -43,8 +43,7 @@ static void write_cancelled(struct call *call, int reason)
     core_cancel(write->services->core, &write->request);
 }
 
-/* Returns the client's encoded request for reuse in the Raft entry, or no bytes if the service built another
- * request. */
+/* Returns the client's encoded request for reuse in the Raft entry, unless the service built another request. */
 static struct bytes as_sent(const struct call *call, const Etcdserverpb__InternalRaftRequest *internal)
 {
     const void *sent = call->request;

@@ -4,8 +4,8 @@
 #include "base/net/http/http1_impl.h"
 #include <stdlib.h>
 
-#define AHEAD_BYTES ((size_t)64 * 1024) /* input kept while a request is being answered */
-#define TLS_HANDSHAKE 0x16              /* the first byte of who speaks TLS */
+#define AHEAD_BYTES ((size_t)64 * 1024) /* read-ahead limit while a handler runs */
+#define TLS_HANDSHAKE 0x16              /* the first byte of a TLS ClientHello */
 
 void http1_set_timer(struct http1 *h, uint64_t ms, uint64_t otherwise)
 {
@@ -54,7 +54,7 @@ struct bytes http1_query(struct http1_request *request, const char *name, size_t
 
 /* --- input -------------------------------------------------------------------------------------------------------- */
 
-/* A refusal before there is a request, in net/http's form. The reason begins with the status. The connection ends. */
+/* Rejects input before it reaches a handler, as net/http does, and closes. `reason` starts with the status code. */
 static void refuse_with(struct http1 *h, const char *reason, const char *body)
 {
     buffer_printf(&h->out, "HTTP/1.1 %s\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n%s",
@@ -102,8 +102,8 @@ static void on_buffered(struct memory_claim *claim, bool granted)
     out_of_memory(container_of(claim, struct http1, buffered));
 }
 
-/* False: the body waits for memory, and the socket is not read. A claim is made only when the body has outgrown a
- * small one, so a head alone claims nothing. A chunked body may turn out to have any length. */
+/* Returns false if the body must wait for memory; reading then pauses. Memory is claimed only once more than
+ * SMALL_REQUEST_BYTES have arrived, so a head alone claims nothing. A chunked body claims the maximum size. */
 static bool has_memory(struct http1 *h)
 {
     size_t length = h->head.chunked ? h->max_body : (size_t)h->head.length;
@@ -114,7 +114,7 @@ static bool has_memory(struct http1 *h)
     return !h->claim.waiting;
 }
 
-/* A body that was taken, as Raft's messages are, has its own flow control and must never be cut off. */
+/* A streamed body, such as Raft messages, is not counted: it has its own flow control and must never be cut off. */
 static void count_buffered(struct http1 *h)
 {
     size_t bytes = h->phase == HTTP1_TAKEN ? 0 : h->in.len;
@@ -209,7 +209,7 @@ static void expect_body(struct http1 *h)
     }
 }
 
-/* Does somebody want the body as it comes? */
+/* Offers the request to options.take. Returns true if that wants to stream the body. */
 static bool taken(struct http1 *h)
 {
     if (h->options->take == NULL) {
@@ -221,7 +221,7 @@ static bool taken(struct http1 *h)
     h->in_handler = false;
     if (!wanted) {
         h->phase = HTTP1_HEAD;
-    } else if (h->phase == HTTP1_TAKEN) { /* else it was answered at once */
+    } else if (h->phase == HTTP1_TAKEN) { /* otherwise `take` has already responded */
         expect_body(h);
     }
     return wanted;
@@ -236,10 +236,10 @@ static bool read_head(struct http1 *h)
     }
     buffer_consume(&h->in, blank);
     if (h->in.len > 0 && h->served) {
-        h->served = false; /* the first byte of another request: now it has the time of a head */
+        h->served = false; /* the next request has started: switch from the idle to the header timeout */
         http1_set_timer(h, h->options->header_timeout_ms, 10000);
     }
-    if (h->in.len > 0 && h->in.data[0] == TLS_HANDSHAKE) { /* else both would wait for the other */
+    if (h->in.len > 0 && h->in.data[0] == TLS_HANDSHAKE) { /* or both sides would wait until the timeout */
         refuse(h, "400 Bad Request");
         return false;
     }
@@ -299,7 +299,7 @@ static bool read_body(struct http1 *h)
     return h->body.len == h->head.length;
 }
 
-/* The next piece of a body that was taken, a view into *in. */
+/* Sets *piece to the next part of a streamed body, as a view into *in. */
 static int next_piece(struct http1 *h, struct bytes *in, struct bytes *piece)
 {
     if (h->head.chunked) {
@@ -316,7 +316,7 @@ static bool body_complete(const struct http1 *h)
     return h->head.chunked ? h->chunks.state == HTTP1_DONE : h->body_given == h->head.length;
 }
 
-/* A body that was taken ends in nonsense: nobody waits for an answer. */
+/* Aborts a request whose streamed body is malformed, without sending a response. */
 static void abandon(struct http1 *h)
 {
     if (h->request.on_abort != NULL) {
@@ -329,7 +329,7 @@ static void abandon(struct http1 *h)
     connection_close_when_drained(h->connection);
 }
 
-/* Gives a taken body out as far as it is there and wanted. True when that was all of it, or of the request. */
+/* Passes buffered input to on_body, unless paused. Returns true once the body or the whole request is finished. */
 static bool give_body(struct http1 *h)
 {
     struct bytes in = buffer_bytes(&h->in), piece;
@@ -343,7 +343,7 @@ static bool give_body(struct http1 *h)
         h->body_given += piece.len;
         h->request.on_body(&h->request, piece);
     }
-    if (h->phase == HTTP1_TAKEN) { /* else it was answered, and the rest is dropped */
+    if (h->phase == HTTP1_TAKEN) { /* otherwise the handler has responded, and the rest is dropped */
         buffer_consume(&h->in, h->in.len - in.len);
         if (status != 0) {
             abandon(h);
@@ -387,7 +387,7 @@ void http1_advance(struct http1 *h)
     count_buffered(h);
 }
 
-/* Of a body that was taken; another protocol may be silent for as long as it likes. */
+/* Restarts the timeout of a streamed body. An upgraded connection may stay silent indefinitely. */
 static void expect_more(struct http1 *h)
 {
     if (!h->upgraded) {
@@ -439,7 +439,7 @@ static void on_end(struct connection *connection)
     h->peer_ended = true;
     if (h->phase == HTTP1_TAKEN || h->streaming) {
         connection_close(connection);
-    } else if (h->phase != HTTP1_HANDLER) { /* what was answered may still be on its way */
+    } else if (h->phase != HTTP1_HANDLER) { /* the last response may not be fully sent yet */
         connection_close_when_drained(connection);
     }
 }
@@ -449,8 +449,8 @@ static void on_timer(struct loop_timer *timer)
     connection_close(container_of(timer, struct http1, timer)->connection);
 }
 
-/* Is there something to wait for that only more input brings? The request behind one that was answered may have begun
- * in what was read ahead, so this is not only between requests. */
+/* Returns true if the connection needs more input to make progress. Reading may have paused in the middle of a
+ * pipelined request, so this is not only the case between requests. */
 static bool wants_input(const struct http1 *h)
 {
     return h->phase == HTTP1_HEAD || (h->phase == HTTP1_BODY && !h->claim.waiting) ||

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A timer that fires so late says that this process was stopped, not that the other side was silent. */
+/* A timer that fires this late means that this process was paused, not that the server was silent. */
 #define STOPPED_MS 1000
 
 static const struct connection_protocol protocol;
@@ -44,7 +44,7 @@ static void finish(struct http1_client *c, const char *failure)
 
 static void begin_dial(struct http1_client *c);
 
-/* The connection is lost. */
+/* Handles a lost connection. Retries if a reused connection failed before the response started. */
 static void broken(struct http1_client *c, const char *failure)
 {
     if (c->phase == HTTP1_CLIENT_IDLE) {
@@ -69,7 +69,7 @@ static uint64_t idle_limit(const struct http1_client *c)
     return c->request_done && c->ask.answer_ms != 0 && !c->answered ? c->ask.answer_ms : c->ask.idle_ms;
 }
 
-/* The timer isn't moved with each byte; when it fires, it looks when the last one was. */
+/* The timer is not moved for each byte. When it fires, on_idle checks the time of the last activity. */
 static void watch_idle(struct http1_client *c)
 {
     uint64_t limit = idle_limit(c);
@@ -83,10 +83,10 @@ static void on_idle(struct loop_timer *timer)
     struct http1_client *c = container_of(timer, struct http1_client, idle_timer);
     uint64_t now = loop_now_ms(c->loop);
     if (c->starved || (c->connection != NULL && !c->connection->reading)) {
-        c->active_ms = now; /* it is this side that makes the pause */
+        c->active_ms = now; /* this side is causing the pause */
     }
     uint64_t due = c->active_ms + idle_limit(c);
-    if (now >= due + STOPPED_MS && !c->spared) { /* what came meanwhile is still to be read */
+    if (now >= due + STOPPED_MS && !c->spared) { /* first read what arrived during the pause */
         c->spared = true;
         loop_timer_set(c->loop, &c->idle_timer, now + STOPPED_MS / 4);
     } else if (now >= due) {
@@ -117,7 +117,7 @@ static void body_sent(struct http1_client *c)
     watch_idle(c);
 }
 
-/* The end of a streamed body; false when it isn't as long as was said. */
+/* Finishes a streamed body, and returns the bytes written. Fails the request if the body is shorter than declared. */
 static size_t end_of_stream(struct http1_client *c, uint8_t *out)
 {
     if (c->ask.length_known) {
@@ -150,7 +150,7 @@ static size_t put_streamed(struct http1_client *c, uint8_t *out, size_t cap)
     c->streamed_bytes += (uint64_t)n;
     if (n > 0) {
         c->active_ms = loop_now_ms(c->loop);
-        connection_flush(c->connection); /* there is more, or the end */
+        connection_flush(c->connection); /* ask on_room again for more data or the end */
     }
     return n == 0 || !chunked ? (size_t)n : http1_enchunk(out, (size_t)n);
 }
@@ -172,12 +172,12 @@ static size_t produce(struct connection *connection, uint8_t *out, size_t cap)
         c->active_ms = loop_now_ms(c->loop);
     }
     if (c->ask.streamed && c->request_sent == c->request.len && cap - n >= 4096) {
-        n += put_streamed(c, out + n, cap - n); /* may be the end of the request, and of the client */
+        n += put_streamed(c, out + n, cap - n); /* may end the request and free the client */
     }
     return n;
 }
 
-/* --- the answer --------------------------------------------------------------------------------------------------- */
+/* --- the response ------------------------------------------------------------------------------------------------- */
 
 static void complete(struct http1_client *c)
 {
@@ -189,7 +189,7 @@ static bool without_body(const struct http1_client *c)
     return c->status == 204 || c->status == 304 || c->head_only;
 }
 
-/* True when the body is next. False: not all there, or the request is at its end. */
+/* Returns true if the body is next, or false if the head is incomplete or the request has ended. */
 static bool read_head(struct http1_client *c)
 {
     size_t len = http1_head_length(buffer_bytes(&c->in));
@@ -233,7 +233,7 @@ static void give(struct http1_client *c, struct bytes piece)
     }
 }
 
-/* Gives out what is there. in: read, not yet in c->in. */
+/* Decodes newly read input of a chunked body, and passes its data to on_data. */
 static void read_chunked(struct http1_client *c, struct bytes in)
 {
     struct connection *connection = c->connection;
@@ -286,7 +286,7 @@ static void on_read(struct connection *connection, struct bytes in)
     if (c == NULL) {
         return;
     }
-    if (c->phase == HTTP1_CLIENT_IDLE) { /* nobody asked */
+    if (c->phase == HTTP1_CLIENT_IDLE) { /* data without a request */
         drop_connection(c);
         return;
     }
@@ -338,7 +338,7 @@ static const struct connection_protocol protocol = {
     .on_close = on_close,
 };
 
-/* --- the beginning ------------------------------------------------------------------------------------------------ */
+/* --- starting a request ------------------------------------------------------------------------------------------- */
 
 static void begin_request(struct http1_client *c)
 {

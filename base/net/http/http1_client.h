@@ -17,52 +17,52 @@
 
 struct tls;
 
-/* What is asked. `body` must live on until on_done, the rest only during http1_client_start. */
+/* A request. `body` must stay valid until on_done; the other pointers only during http1_client_start. */
 struct http1_ask {
-    const char *host; /* as dial_start takes it */
+    const char *host; /* as for dial_start */
     int port;
-    struct tls *tls; /* what is spoken with it, the host being whom the certificate must name; NULL = plain text */
+    struct tls *tls;       /* NULL = plaintext; the server's certificate must match `host` */
     const char *authority; /* for Host: "h:2380"; NULL = host and port */
-    const char *proxy;     /* whom to call instead, and to ask for a way to host and port (tunnel.h); NULL = nobody */
+    const char *proxy;     /* HTTP proxy that tunnels to host and port (tunnel.h); NULL = connect directly */
     int proxy_port;
-    struct bytes proxy_headers; /* more lines for the proxy */
+    struct bytes proxy_headers; /* extra header lines for the proxy */
     const char *method, *target;
-    struct bytes headers; /* more lines, each with its "\r\n" */
+    struct bytes headers; /* extra header lines, each ending in "\r\n" */
     struct bytes body;
     bool streamed;      /* the body comes from on_room, chunked unless its length is known */
     bool length_known;  /* a streamed body has `length` bytes */
     uint64_t length;    /* of a streamed body, if length_known */
-    uint64_t dial_ms;   /* for the name and the connection */
-    uint64_t idle_ms;   /* so long without a byte of the answer (while a body is sent: neither way) ends it; 0 = no */
-    uint64_t answer_ms; /* idle_ms from when all of a streamed body is sent; 0 = idle_ms */
-    uint64_t total_ms;  /* for all of it; 0 = no limit */
+    uint64_t dial_ms;   /* timeout for the name lookup and the connection */
+    uint64_t idle_ms;   /* fail after this long without sending or receiving a byte; 0 = no limit */
+    uint64_t answer_ms; /* replaces idle_ms between the end of the request and the response's head; 0 = idle_ms */
+    uint64_t total_ms;  /* timeout for the whole exchange; 0 = no limit */
 };
 
 enum http1_client_phase { HTTP1_CLIENT_IDLE, HTTP1_CLIENT_DIAL, HTTP1_CLIENT_HEAD, HTTP1_CLIENT_BODY };
 
-/* Zeroed, then loop, owner and callbacks set, before the first start. */
+/* Zero it, and set loop, owner and the callbacks before the first request. */
 struct http1_client {
     struct loop *loop;
     void *owner;
-    /* The answer's head has come: status and headers are there until on_done returns. May be NULL. May cancel. */
+    /* Delivers the response's head. status and headers are valid until on_done returns. May be NULL; may cancel. */
     void (*on_head)(struct http1_client *client);
-    /* A piece of the answer's body, valid until it returns. NULL: it is thrown away. May cancel. */
+    /* Delivers a part of the response body, valid until it returns. If NULL, the body is discarded. May cancel. */
     void (*on_data)(struct http1_client *client, struct bytes data);
-    /* A streamed body's next bytes: how many (at most cap); 0 = not now (http1_client_more says when); -1 = that was
-     * all; -2 = it cannot be had: the request ends with a failure. */
+    /* Supplies at most cap bytes of a streamed request body. Returns the count, 0 if there are none yet (call
+     * http1_client_more later), -1 at the end of the body, or -2 to fail the request. */
     ssize_t (*on_room)(struct http1_client *client, uint8_t *out, size_t cap);
-    /* failure NULL: the answer is complete. Else a text like Go's. Comes in a later turn or event than the start, once.
-     * The client may be started again or closed in it. */
+    /* Called once per request, never from http1_client_start. `failure` is NULL if the response is complete, or an
+     * error in Go's wording. The function may start another request or close the client. */
     void (*on_done)(struct http1_client *client, const char *failure);
 
-    /* The answer. */
+    /* The response: */
     int status;
     const struct http1_header *headers;
     size_t header_count;
-    bool answered;                 /* a head has come */
+    bool answered;                 /* the response's head has arrived */
     enum net_failure failure_kind; /* valid in on_done, if the request failed */
 
-    /* The client's own. */
+    /* private */
     enum http1_client_phase phase;
     struct dial dial;
     struct tunnel tunnel;
@@ -70,11 +70,11 @@ struct http1_client {
     char host[256]; /* of the connection */
     int port;
     char proxy[256];       /* "" = none */
-    struct buffer connect; /* what the proxy is told */
+    struct buffer connect; /* the CONNECT request for the proxy */
     struct tls *tls;
     bool head_only; /* the method is HEAD */
     struct http1_ask ask;
-    struct buffer request; /* the head */
+    struct buffer request; /* the request line and headers */
     size_t request_sent, body_sent;
     uint64_t streamed_bytes;
     bool request_done, starved, reused, keep, spared;
@@ -94,12 +94,12 @@ static inline bool http1_client_busy(const struct http1_client *client)
 {
     return client->phase != HTTP1_CLIENT_IDLE;
 }
-void http1_client_more(struct http1_client *client); /* on_room has bytes again */
-/* The answer's body: nothing is read until it is resumed. */
+void http1_client_more(struct http1_client *client); /* call it when on_room has data again */
+/* Pause and resume reading the response body. */
 void http1_client_pause(struct http1_client *client);
 void http1_client_resume(struct http1_client *client);
-/* Ends a request that is under way (on_done does not come) and closes the connection. May be called at any time, also
- * on a zeroed client; frees all that the client holds. */
+/* Cancels any request without calling on_done, closes the connection and frees the client's memory. May be called at
+ * any time, even on a zeroed client. */
 void http1_client_close(struct http1_client *client);
 
 struct bytes http1_client_header(const struct http1_client *client, const char *name); /* data NULL = none */

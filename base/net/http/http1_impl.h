@@ -7,11 +7,11 @@
 
 #define HTTP1_QUEUE_BYTES ((size_t)64 * 1024)
 
-/* HTTP1_TAKEN: the body goes to who took the request, who may answer at any time; HTTP1_HANDLER follows. */
+/* HTTP1_TAKEN: the body is streamed to on_body, and the response may come at any time. HTTP1_HANDLER follows it. */
 enum http1_phase { HTTP1_HEAD, HTTP1_BODY, HTTP1_TAKEN, HTTP1_HANDLER, HTTP1_LAST };
 
 struct http1 {
-    struct http1_request request; /* first */
+    struct http1_request request; /* must be the first field */
     struct connection *connection;
     const struct http1_options *options;
     enum http1_phase phase;
@@ -19,8 +19,8 @@ struct http1 {
     struct http1_head head;
     struct http1_chunks chunks;
     size_t max_body;
-    uint64_t body_given;          /* of a body that was taken */
-    struct memory_claim claim;    /* for a body that is not small */
+    uint64_t body_given;          /* bytes passed to on_body so far */
+    struct memory_claim claim;    /* for a body above SMALL_REQUEST_BYTES */
     struct memory_claim buffered; /* for all other input */
     struct loop_timer timer;
     bool keep_alive, streaming, no_body, was_full, peer_ended, in_handler, served, asked, paused, upgraded;
@@ -31,10 +31,10 @@ static inline struct http1 *http1_of(struct http1_request *request)
     return container_of(request, struct http1, request);
 }
 
-void http1_set_timer(struct http1 *h, uint64_t ms, uint64_t otherwise); /* 0 = otherwise */
-void http1_advance(struct http1 *h);                                    /* goes on with what was read */
+void http1_set_timer(struct http1 *h, uint64_t ms, uint64_t otherwise); /* uses `otherwise` if ms is 0 */
+void http1_advance(struct http1 *h);                                    /* processes the buffered input */
 const char *http1_reason_phrase(int status);
-/* What is to be sent now: at most cap bytes; how many. */
+/* Writes at most cap bytes of pending output to `out`, and returns the count. */
 size_t http1_produce(struct http1 *h, uint8_t *out, size_t cap);
 
 #endif

@@ -23,7 +23,7 @@ size_t http1_head_length(struct bytes in)
     return 0;
 }
 
-/* Cuts the first line off, without its end. */
+/* Removes the first line from *in, and returns it without its line ending. */
 static struct bytes cut_line(struct bytes *in)
 {
     const uint8_t *end = memchr(in->data, '\n', in->len);
@@ -64,7 +64,7 @@ static bool is_field_value(struct bytes text)
     return true;
 }
 
-/* What net/http lets through: no check of the form, only of the bytes. */
+/* Like Go's net/http, checks only the characters of a host, not its syntax. */
 static bool is_host(struct bytes text)
 {
     for (size_t i = 0; i < text.len; i++) {
@@ -143,7 +143,7 @@ static int content_length(struct bytes value, struct http1_head *head, const cha
     return 0;
 }
 
-/* "close", "keep-alive" somewhere in a comma list. */
+/* Looks for "close" and "keep-alive" in the comma-separated Connection header. */
 static void connection_options(struct bytes value, struct http1_head *head)
 {
     while (value.len > 0) {
@@ -237,7 +237,7 @@ int http1_parse_head(struct bytes in, struct arena *arena, struct http1_head *he
     return 0;
 }
 
-/* "HTTP/1.1 200 OK"; the words after the number are free, and may be missing. */
+/* Parses "HTTP/1.1 200 OK". The reason phrase is arbitrary, and may be missing. */
 static int status_line(struct bytes line, struct http1_head *head, const char **reason)
 {
     bool known = line.len >= 12 && (memcmp(line.data, "HTTP/1.1 ", 9) == 0 || memcmp(line.data, "HTTP/1.0 ", 9) == 0);
@@ -412,7 +412,7 @@ int http1_dechunk(struct http1_chunks *c, struct bytes *in, struct buffer *out, 
         status = http1_dechunk_next(c, in, &piece);
         uint64_t coming = piece.len + (c->state == HTTP1_DATA ? c->left : 0);
         if (status == 0 && coming > limit - out->len) {
-            status = 413; /* known from the size, before a byte of it */
+            status = 413; /* detected from the chunk size, before its data arrives */
         } else if (status == 0) {
             buffer_append(out, piece.data, piece.len);
         }

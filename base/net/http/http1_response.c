@@ -45,7 +45,7 @@ const char *http1_reason_phrase(int status)
     return "";
 }
 
-/* "Date", made once a second. */
+/* The value of the Date header, cached for one second. */
 static const char *date(void)
 {
     static _Thread_local char text[40];
@@ -86,20 +86,20 @@ static void put_head(struct http1 *h, int status, const char *content_type)
     }
 }
 
-/* Of a body that somebody took but wants nothing of: did all of it come with the head? Then it can be skipped. */
+/* Returns true if an unread streamed body is fully buffered, so that it can be skipped and the connection reused. */
 static bool body_is_here(const struct http1 *h)
 {
     return !h->head.chunked && h->body_given == 0 && h->head.length <= h->in.len;
 }
 
-/* The answer is complete: the next request, or the end. */
+/* Finishes a response, then moves on to the next request or closes the connection. */
 static void answered(struct http1 *h)
 {
     h->request.on_abort = NULL;
     h->request.on_writable = NULL;
     h->request.on_room = NULL;
     h->streaming = h->asked = false;
-    if (h->phase == HTTP1_TAKEN) { /* the rest of the body is of no use */
+    if (h->phase == HTTP1_TAKEN) { /* discard the rest of the body */
         buffer_consume(&h->in, body_is_here(h) ? (size_t)h->head.length : h->in.len);
     }
     buffer_free(&h->body);
@@ -182,7 +182,7 @@ void http1_upgrade(struct http1_request *request, const char *protocol)
     CHECK(h->phase == HTTP1_HANDLER && !h->streaming && h->head.minor == 1, "upgrade after the response has started");
     http1_set(request, "Upgrade", protocol);
     http1_set(request, "Connection", "Upgrade");
-    h->keep_alive = true; /* or the head would say that the connection ends */
+    h->keep_alive = true; /* so that put_head does not add "Connection: close" */
     put_head(h, 101, NULL);
     buffer_append(&h->out, "\r\n", 2);
     h->keep_alive = false;
@@ -275,9 +275,9 @@ void http1_stream_cut(struct http1_request *request)
     connection_close(http1_of(request)->connection);
 }
 
-/* --- what is sent ------------------------------------------------------------------------------------------------- */
+/* --- output ------------------------------------------------------------------------------------------------------- */
 
-/* An answer's next piece, made in the place where it goes out. */
+/* Lets on_room write the next part of the response directly into the write buffer. */
 static size_t fill_room(struct http1 *h, uint8_t *out, size_t cap)
 {
     bool chunked = in_chunks(h);

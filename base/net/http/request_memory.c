@@ -9,7 +9,7 @@
 
 #define WAIT_MS 30000
 #define STALL_MS 2000           /* how far a sender may fall behind */
-#define SLOWEST_BYTES_PER_MS 64 /* the rate at which it does not fall behind */
+#define SLOWEST_BYTES_PER_MS 64 /* the minimum speed at which a sender does not fall behind */
 #define KEEP_MS 20000           /* longer than a write waits for Raft, so that its outcome is reported */
 #define EXCUSE_MS 20000         /* shorter than WAIT_MS, so that the first waiters still get their turn */
 #define RECHECK_MS 100
@@ -43,7 +43,7 @@ static void grant(struct memory_share *share, struct memory_claim *claim, size_t
     claim->bytes = bytes;
     claim->waiting = false;
     claim->granted_ms = now_ms(share);
-    /* Decoding ends by itself, and a worker thread cannot be interrupted. */
+    /* A decoding claim is never overdue: decoding always finishes, and a worker thread cannot be interrupted. */
     claim->due_ms = share == &share->memory->shares[SHARE_DECODED] ? UINT64_MAX : now_ms(share) + STALL_MS;
     share->used += bytes;
     list_push_back(&share->holders, &claim->node);
@@ -83,7 +83,7 @@ bool claim_to_receive(struct request_memory *memory, struct memory_claim *claim,
     return ask(&memory->shares[bytes <= MEDIUM_CLAIM_BYTES ? SHARE_MEDIUM : SHARE_LARGE], claim, bytes);
 }
 
-/* Two claims of more than half the share never fit together. */
+/* Claims more than half of the share, so that only one decoding claim fits at a time. */
 bool claim_to_decode(struct request_memory *memory, struct memory_claim *claim)
 {
     struct memory_share *share = &memory->shares[SHARE_DECODED];

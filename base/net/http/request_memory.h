@@ -17,7 +17,7 @@
 #define REQUEST_MEMORY_TEXT "too much memory is in use for requests in flight: retry later"
 
 enum memory_share_kind {
-    SHARE_BUFFERED, /* bytes that arrived without a claim; nobody waits, and the oldest holder gives way */
+    SHARE_BUFFERED, /* bytes that arrived without a claim; on overflow, the oldest holder is revoked */
     SHARE_MEDIUM,
     SHARE_LARGE,
     SHARE_DECODED, /* what worker threads have decompressed and decoded */
@@ -48,7 +48,7 @@ struct memory_claim {
     /* Called from a timer, never from the functions below. If not granted, the claim has waited too long or was
      * revoked; it is already released, and the owner must end the request. */
     void (*notify)(struct memory_claim *claim, bool granted);
-    /* Asked before an overdue claim is revoked. True: its sender is not at fault, and gets more time. May be NULL. */
+    /* Called before an overdue claim is revoked. Returns true if the sender is not at fault. May be NULL. */
     bool (*excused)(const struct memory_claim *claim);
 };
 
@@ -57,9 +57,9 @@ void request_memory_close(struct request_memory *memory); /* after all claims ar
 
 /* Claims memory for a request that is about to be received. False: the claim waits, and `notify` follows. */
 bool claim_to_receive(struct request_memory *memory, struct memory_claim *claim, size_t bytes);
-/* The same for the right to decode on a worker thread, which one request has at a time. claim_keep ends that right. */
+/* Claims the right to decode on a worker thread, which one request has at a time. claim_keep ends that right. */
 bool claim_to_decode(struct request_memory *memory, struct memory_claim *claim);
-/* Claims memory that a complete request already uses. False: there is no room, and the claim does not wait. */
+/* Claims memory that a complete request already uses. Returns false, without waiting, if the share is full. */
 bool claim_at_once(struct request_memory *memory, struct memory_claim *claim, size_t bytes);
 /* Sets the number of bytes that the owner buffers without another claim. 0 releases the claim. */
 void claim_buffered(struct request_memory *memory, struct memory_claim *claim, size_t bytes);

@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-/* The descriptor stays open. */
+/* Stops the tunnel's timer and polling, and returns the descriptor, which stays open. */
 static int release(struct tunnel *t)
 {
     int fd = t->fd.fd;
@@ -30,7 +30,7 @@ static void on_timer(struct loop_timer *timer)
     fail(container_of(timer, struct tunnel, timer), "i/o timeout");
 }
 
-/* The whole head of the answer is there. */
+/* Checks the proxy's response, once its head is complete. */
 static void judge(struct tunnel *t, size_t head_len)
 {
     struct arena arena = {0};

@@ -8,23 +8,23 @@
 #include "base/arena.h"
 #include "base/net/loop.h"
 
-/* Zeroed, then on_done and owner set, before the first start. */
+/* Zero it, and set on_done and owner before the first tunnel_start. */
 struct tunnel {
     struct loop *loop;
     struct loop_fd fd;
     struct loop_timer timer;
-    struct bytes request; /* what is not sent yet */
+    struct bytes request; /* the part of the CONNECT request that is not sent yet */
     struct buffer answer;
     char failure[256];
     bool denied; /* the proxy responded with 403 or 407 */
-    /* fd >= 0: it stands, the owner's again. Otherwise the proxy's connection is closed, and failure says why. Comes in a
-     * later turn than tunnel_start. */
+    /* Called in a later event loop iteration than tunnel_start. If fd >= 0, the tunnel is established and the owner has
+     * the socket again. Otherwise the socket is closed, and `failure` says why. */
     void (*on_done)(struct tunnel *tunnel, int fd, const char *failure);
     void *owner;
 };
 
-/* fd: connected to the proxy. request: "CONNECT host:port HTTP/1.1 …" with all of its lines; lives until on_done. */
+/* `fd` is connected to the proxy. `request` is the whole CONNECT request, and must stay valid until on_done. */
 void tunnel_start(struct tunnel *tunnel, struct loop *loop, int fd, struct bytes request, uint64_t timeout_ms);
-void tunnel_cancel(struct tunnel *tunnel); /* on_done does not come; no effect when nothing is under way */
+void tunnel_cancel(struct tunnel *tunnel); /* on_done is not called; no effect if not running */
 
 #endif

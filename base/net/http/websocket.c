@@ -4,9 +4,9 @@
 #include "base/check.h"
 #include <openssl/evp.h>
 
-#define LAST 0x80   /* first byte: no frame of this message follows */
-#define MASKED 0x80 /* second byte */
-#define CONTROL 8   /* frame types from here on stand between a message's frames, in one piece */
+#define LAST 0x80   /* FIN bit, in the first byte */
+#define MASKED 0x80 /* MASK bit, in the second byte */
+#define CONTROL 8   /* opcodes from 8 up are control frames, which are never fragmented */
 
 void websocket_accept(struct bytes key, char out[WEBSOCKET_ACCEPT_BYTES])
 {
@@ -46,11 +46,11 @@ void websocket_free(struct websocket *w)
 struct head {
     unsigned type;
     bool last;
-    size_t len; /* of the head, with the mask */
+    size_t len; /* size of the frame header, including the mask */
     uint64_t content;
 };
 
-/* False: it is not all there. */
+/* Parses a frame header. Returns false if it is incomplete. */
 static bool read_head(struct bytes in, struct head *head)
 {
     if (in.len < 2) {
@@ -61,7 +61,7 @@ static bool read_head(struct bytes in, struct head *head)
     if (in.len < 2 + more + WEBSOCKET_MASK_BYTES) {
         return false;
     }
-    *head = (struct head){.type = in.data[0] & 0x7f, /* with the reserved bits: they make it a type that nobody has */
+    *head = (struct head){.type = in.data[0] & 0x7f, /* reserved bits, if set, make the opcode invalid */
                           .last = (in.data[0] & LAST) != 0,
                           .len = 2 + more + WEBSOCKET_MASK_BYTES,
                           .content = more == 0 ? short_len : 0};
@@ -71,7 +71,7 @@ static bool read_head(struct bytes in, struct head *head)
     return true;
 }
 
-/* Clients mask all they send; a message begins with its type and goes on with 0. */
+/* Validates the opcode and size. A message starts with opcode 1 or 2, and continues with opcode 0. */
 static bool allowed(const struct websocket *w, const struct head *head)
 {
     if (head->type >= CONTROL) {
@@ -125,7 +125,7 @@ static bool continue_frame(struct websocket *w, struct bytes in)
     return !w->in_frame;
 }
 
-/* True: it is to be told. What a pong has in it is nobody's. */
+/* Consumes a control frame. Returns false for a pong, which is not reported to the caller. */
 static bool take_control(struct websocket *w, const struct head *head, const uint8_t *in, enum websocket_frame *frame,
                          struct bytes *content)
 {

@@ -4,23 +4,23 @@
 
 #include "base/bytes.h"
 
-#define WEBSOCKET_MESSAGE_BYTES ((size_t)2621440) /* as long as a request's body (http1.h) */
+#define WEBSOCKET_MESSAGE_BYTES ((size_t)2621440) /* the default limit of a request body (http1.h) */
 #define WEBSOCKET_ACCEPT_BYTES 29                 /* with its NUL */
-#define WEBSOCKET_CONTROL_BYTES 125               /* at most, of a ping or a close */
+#define WEBSOCKET_CONTROL_BYTES 125               /* maximum payload of a control frame */
 #define WEBSOCKET_MASK_BYTES 4
 
 enum websocket_frame { WEBSOCKET_TEXT = 1, WEBSOCKET_CLOSE = 8, WEBSOCKET_PING = 9, WEBSOCKET_PONG = 10 };
 
-/* What a client sends. Zeroed = nothing yet. */
+/* The parser state for a client's frames. Zero-initialize it. */
 struct websocket {
     struct buffer in;
-    size_t read;                        /* of in */
-    struct buffer message;              /* what the last call gave out, or the message so far */
-    bool open;                          /* its last frame has not come */
-    bool in_frame;                      /* a frame of it has begun; the content is unmasked as it arrives */
+    size_t read;                        /* bytes of `in` already parsed */
+    struct buffer message;              /* the message last returned, or the incomplete one */
+    bool open;                          /* the message's last frame is not complete yet */
+    bool in_frame;                      /* inside a data frame, whose payload is unmasked as it arrives */
     bool last;                          /* that frame is the message's last */
-    size_t left;                        /* of that frame's content */
-    uint8_t mask[WEBSOCKET_MASK_BYTES]; /* rotated to the next byte */
+    size_t left;                        /* remaining payload bytes of that frame */
+    uint8_t mask[WEBSOCKET_MASK_BYTES]; /* rotated so that mask[0] applies to the next byte */
     uint8_t control[WEBSOCKET_CONTROL_BYTES];
 };
 
@@ -28,8 +28,8 @@ struct websocket {
 void websocket_accept(struct bytes key, char out[WEBSOCKET_ACCEPT_BYTES]);
 
 void websocket_feed(struct websocket *w, struct bytes data);
-/* True: *frame and *content are there, valid until the next call: WEBSOCKET_TEXT for a whole message of either kind,
- * WEBSOCKET_PING, or WEBSOCKET_CLOSE, also for what breaks the rules, after which nothing may be read. */
+/* Returns false if more input is needed. Otherwise sets *frame and *content, valid until the next call: WEBSOCKET_TEXT
+ * (a whole text or binary message), WEBSOCKET_PING, or WEBSOCKET_CLOSE (also for a protocol error; stop reading). */
 bool websocket_read(struct websocket *w, enum websocket_frame *frame, struct bytes *content);
 /* Moves the buffer of the message that websocket_read just returned to the caller. */
 struct buffer websocket_take_message(struct websocket *w);

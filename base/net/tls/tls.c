@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LOOK_MS 1000 /* files are looked at no more often */
+#define LOOK_MS 1000 /* minimum interval between checks for changed files */
 
-/* Go's, in its order (tls.md "Protocol"). */
+/* Go's defaults, in Go's order (tls.md "Protocol"). */
 #define SUITES_13 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 #define GROUPS "X25519:P-256:P-384:P-521"
 #define SIGNATURES                                                                                                     \
@@ -51,7 +51,7 @@ static void configure(SSL_CTX *context, const struct tls_options *o)
     CHECK(SSL_CTX_set_ciphersuites(context, SUITES_13) == 1);
     tls_suites(o, &suites);
     buffer_append(&suites, "", 1);
-    SSL_CTX_set_cipher_list(context, (const char *)suites.data); /* nothing left: version 1.3 alone can be spoken */
+    SSL_CTX_set_cipher_list(context, (const char *)suites.data); /* if no suite is left, only TLS 1.3 works */
     buffer_free(&suites);
     CHECK(SSL_CTX_set1_groups_list(context, GROUPS) == 1);
     CHECK(SSL_CTX_set1_sigalgs_list(context, SIGNATURES) == 1);
@@ -80,9 +80,9 @@ static SSL_CTX *make_context(struct tls *tls, char **reason)
     return context;
 }
 
-/* --- renewal ------------------------------------------------------------------------------------------------------ */
+/* --- reloading ---------------------------------------------------------------------------------------------------- */
 
-/* True if one of them is another file than before. What is missing at the moment is no change: it may be on its way. */
+/* Returns true if any file has changed. A missing file does not count, because it may be about to be replaced. */
 static bool changed(struct tls *tls, struct tls_stamp *fresh)
 {
     const struct tls_options *o = &tls->options;
@@ -136,7 +136,7 @@ SSL *tls_session(struct tls *tls)
     return ssl;
 }
 
-/* --- the whole ---------------------------------------------------------------------------------------------------- */
+/* --- creation and release ----------------------------------------------------------------------------------------- */
 
 static const char *const *copy_texts(struct arena *arena, const char *const *texts, size_t count)
 {

@@ -17,39 +17,39 @@
 
 struct tls;
 
-/* A server refused somebody, or was refused. Valid until the function returns. */
+/* A failed handshake on a server, whichever side rejected it. Valid until on_rejected returns. */
 struct tls_rejection {
     const struct connection *connection;
-    const char *server_name; /* that was asked for; "" = none */
+    const char *server_name; /* the client's SNI name; "" = none */
     const char *error;
     enum net_failure kind;
-    /* What the other's certificate is for, NULL-terminated; both NULL: it has shown none of a good chain. */
+    /* The SANs of the peer's certificate, NULL-terminated. Both are NULL if it sent no valid chain. */
     const char *const *addresses, *const *names;
 };
 
 /* All texts are copied; file names are "" for none. */
 struct tls_options {
     const char *cert_file, *key_file;
-    const char *ca_file;  /* who is believed; "" = the system's authorities */
-    const char *crl_file; /* DER: serials that are refused */
+    const char *ca_file;  /* trusted CAs; "" = the system's */
+    const char *crl_file; /* revocation list in DER format */
     bool server;
-    bool verify;              /* a server: clients must show a certificate. A client: the server's has to be good */
-    const char *const *hosts; /* the other's certificate must be valid for one of them; count 0 = for any */
-    const char *const *names; /* the same for its common name */
+    bool verify;              /* server: require client certificates. Client: verify the server's */
+    const char *const *hosts; /* the peer's certificate must be valid for one of these; count 0 = any */
+    const char *const *names; /* its common name must be one of these; count 0 = any */
     size_t host_count, name_count;
-    bool match_address;        /* a server: clients' certificates must name where they call from, if they name any */
-    const char *const *suites; /* for version 12, by Go's names; count 0 = Go's own choice */
+    bool match_address;        /* server: a client certificate with SANs must match the client's address */
+    const char *const *suites; /* TLS 1.2 cipher suites, by Go's names; count 0 = Go's defaults */
     size_t suite_count;
     int min_version, max_version; /* 12, 13; 0 = 12 and 13 */
-    bool http2;                   /* a client: it speaks that alone. A server: prefers it to HTTP/1.1 */
-    bool plain_too;               /* a server: who begins with a line of HTTP is answered in plain text */
-    void (*on_rejected)(void *owner, const struct tls_rejection *rejection); /* a server's; may be NULL */
+    bool http2;                   /* client: offer only HTTP/2. Server: prefer it to HTTP/1.1 */
+    bool plain_too;               /* server: also serve clients that start with plaintext HTTP */
+    void (*on_rejected)(void *owner, const struct tls_rejection *rejection); /* for servers; may be NULL */
     void *owner;
 };
 
 bool tls_suite_known(const char *name);
 
-/* Reads all files. NULL with a text like Go's in *reason, which the caller frees. */
+/* Loads all files. On failure, returns NULL with an error in Go's wording in *reason, which the caller frees. */
 struct tls *tls_new(const struct tls_options *options, char **reason);
 /* Reloads the files if they have changed. It blocks, so do not call it on an event loop. */
 void tls_refresh(struct tls *tls);
@@ -65,13 +65,13 @@ struct tls_certificate {
  * on a file, so any thread may call it. */
 struct tls_certificate *tls_certificates(struct tls *tls, struct arena *arena, size_t *count);
 
-/* NULL is allowed. Connections that it still has go on. */
+/* NULL is allowed. Existing connections keep working. */
 void tls_free(struct tls *tls);
 
-/* The connection speaks TLS from here on; called when nothing was read or written yet. host: of whom a client has
- * called, a name or an address; NULL for a server. */
+/* Starts TLS on a connection, before anything is read or written. For a client, `host` is the name or address that it
+ * dialed. For a server it is NULL. */
 void tls_start(struct tls *tls, struct connection *connection, const char *host);
-/* Why its handshake failed, or NULL. Valid until the connection's on_close has returned. */
+/* Why the connection's handshake failed, or NULL. Valid until the connection's on_close has returned. */
 const char *tls_failure(const struct connection *connection);
 enum net_failure tls_failure_kind(const struct connection *connection);
 

@@ -11,10 +11,10 @@ struct remote {
     struct sockaddr_storage address;
     socklen_t len;
     char text[INET6_ADDRSTRLEN];
-    char name[NI_MAXHOST]; /* "" = it has none */
+    char name[NI_MAXHOST]; /* from a reverse lookup; "" = none */
 };
 
-/* "127.0.0.1:53412" or "[::1]:53412". False for what is no address: a socket of this machine. */
+/* Parses "127.0.0.1:53412" or "[::1]:53412". Returns false for anything else, such as a Unix socket. */
 static bool parse(const char *peer, struct remote *out)
 {
     struct sockaddr_in *v4 = (struct sockaddr_in *)&out->address;
@@ -83,7 +83,7 @@ static bool name_fits(const char *name, const struct remote *remote, const char 
     return (len > 0 && strcmp(name, remote->name) == 0) || leads_there(name, remote, failed);
 }
 
-/* Is one of the names this address's? *failed: the last that was looked up in vain. */
+/* Returns true if one of the DNS names matches the client's address. *failed is the last name that did not resolve. */
 static bool any_name_fits(const char *const *names, struct remote *remote, const char **failed)
 {
     if (*names != NULL) {

@@ -5,8 +5,8 @@
 #include <time.h>
 
 #define MAX_SIGNATURE_CHECKS 100
-#define MAX_COMPARISONS 1000000 /* of names with constraints, and of policies */
-#define MAX_NAME_BYTES 256      /* of an issuer, in an error text */
+#define MAX_COMPARISONS 1000000 /* limit on name constraint and policy comparisons */
+#define MAX_NAME_BYTES 256      /* limit for an issuer's name in an error text */
 
 struct search {
     struct arena *arena;
@@ -24,8 +24,8 @@ struct search {
 
 /* The failures among the possible issuers of one certificate. */
 struct failures {
-    struct tls_chain_error last; /* of the last issuer whose signature was valid */
-    const char *hint;            /* the first, with its prefix */
+    struct tls_chain_error last; /* the error of the last issuer whose signature was valid */
+    const char *hint;            /* the first syntax or signature error, with its prefix */
     const X509 *hint_issuer;
 };
 
@@ -58,7 +58,7 @@ static struct tls_chain_error check_certificate(const struct search *s, const X5
         return invalid("unhandled critical extension");
     }
     time_t start = seconds_of(X509_get0_notBefore(certificate)), end = seconds_of(X509_get0_notAfter(certificate));
-    if (s->now < start || s->now >= end) { /* now is rounded down */
+    if (s->now < start || s->now >= end) { /* >=, because `now` is rounded down to a second */
         bool early = s->now < start;
         return (struct tls_chain_error){
             .text = arena_printf(s->arena, "certificate has expired or is not yet valid: current time %s is %s %s",

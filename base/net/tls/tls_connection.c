@@ -12,38 +12,37 @@
 
 #define SEND_AGAIN_MS 5
 #define HEAD_BYTES 5
-#define MOST_UNSENT                                                                                                    \
-    ((size_t)64 * 1024) /* a handshake's words, or a record: beyond it somebody asks and doesn't listen */
-/* Whoever says nothing to a server for so long, whose turn it is, is a stranger, or its machine is gone. */
+#define MOST_UNSENT ((size_t)64 * 1024) /* more unsent output means that the peer sends but does not read */
+/* A server closes the connection if it waits this long for the client's next handshake message. */
 #define SILENCE_MS 10000
 
-/* Where in the stream of records the socket is, so that a read ends with a record if one had begun: then all that was
- * read can be opened at once, and nothing waits in a buffer that no event tells of. */
+/* Tracks the record boundaries in the input, so that a read stops at the end of a partial record. Everything that was
+ * read can then be decrypted at once, and no data is left in a buffer for which no poll event would arrive. */
 struct records {
     uint8_t head[HEAD_BYTES];
     size_t head_len;
-    size_t left; /* of the record that has begun */
+    size_t left; /* remaining bytes of the current record */
 };
 
 struct tls_connection {
-    struct connection *connection; /* NULL: it is closed, and a step goes on */
+    struct connection *connection; /* NULL if the connection closed while a step is running */
     struct tls *tls;
     SSL *ssl;
     struct tls_step step;
-    bool through; /* a step came to the end of the handshake */
-    bool ready;   /* the same, and the loop knows */
+    bool through; /* a step has completed the handshake */
+    bool ready;   /* the loop has seen `through`; records may flow */
     bool over;    /* nothing more is to be sent */
     struct records records;
-    struct bytes in;     /* what SSL has not taken yet */
-    struct buffer early; /* in which it lies during the handshake */
-    struct buffer out;   /* what SSL has written and the socket has not taken */
+    struct bytes in;     /* input that OpenSSL has not consumed yet */
+    struct buffer early; /* backs `in` during the handshake */
+    struct buffer out;   /* OpenSSL's output that the socket has not accepted yet */
     size_t out_sent;
-    bool more;               /* behind the record that is being written comes another one */
-    size_t sealed;           /* bytes of the protocol's that are in it, and that it was not told of */
-    struct loop_timer again; /* the socket took only a part of it */
+    bool more;               /* another record follows the one being written */
+    size_t sealed;           /* plaintext bytes encrypted into `out`, but not yet reported as written */
+    struct loop_timer again; /* retries sending handshake output when the socket was full */
     struct loop_timer silence;
     struct tls_verify_result diagnosis;
-    struct bytes common_name; /* the other's */
+    struct bytes common_name; /* from the peer's certificate */
 };
 
 /* --- records ------------------------------------------------------------------------------------------------------ */
@@ -72,14 +71,14 @@ static size_t readable_bytes(const struct records *r, size_t cap)
     return r->left > 0 ? r->left : r->head_len > 0 ? HEAD_BYTES - r->head_len : cap;
 }
 
-/* Half a greeting is nothing that SSL could answer, and a session is a hundred times as large. */
+/* Detects an incomplete handshake record. OpenSSL cannot act on it yet, and a session takes 100 times the memory. */
 static bool is_half(const struct records *r, struct bytes said)
 {
     return said.data[0] == SSL3_RT_HANDSHAKE &&
            (r->head_len > 0 || (r->left > 0 && r->left <= SSL3_RT_MAX_ENCRYPTED_LENGTH));
 }
 
-/* --- what SSL reads from and writes to ---------------------------------------------------------------------------- */
+/* --- OpenSSL's BIO ------------------------------------------------------------------------------------------------ */
 
 static int bio_read(BIO *bio, char *out, int size)
 {
@@ -95,7 +94,7 @@ static int bio_read(BIO *bio, char *out, int size)
     return (int)n;
 }
 
-/* 0 when the socket has taken all that SSL has written; -EAGAIN when it is full. */
+/* Sends OpenSSL's buffered output. Returns 0 when all is sent, or -errno (-EAGAIN if the socket is full). */
 static int send_rest(struct tls_connection *t)
 {
     while (t->out_sent < t->out.len) {
@@ -110,7 +109,7 @@ static int send_rest(struct tls_connection *t)
     return 0;
 }
 
-/* Never blocks: SSL cannot answer new keys, which it does while it reads, with half of a record still to be written. */
+/* Never blocks: OpenSSL responds to a key update while it reads, and cannot while a record is half written. */
 static int bio_write(BIO *bio, const char *data, int size)
 {
     struct tls_connection *t = BIO_get_data(bio);
@@ -146,7 +145,7 @@ static void make_bio_method(void)
 
 /* --- steps of the handshake --------------------------------------------------------------------------------------- */
 
-/* Only a handshake's. */
+/* Frees the fields that only the handshake needs. */
 static void forget_sides(struct tls_verify_result *diagnosis)
 {
     X509_free(diagnosis->shown);
@@ -168,7 +167,7 @@ static void free_session(struct tls_connection *t)
     free(t);
 }
 
-/* A server with several certificates chooses by the name. Addresses are none. */
+/* Sets SNI, so that a server with several certificates can choose one. SNI does not allow IP addresses. */
 static void ask_for_host(struct tls_connection *t)
 {
     struct in6_addr ignored;
@@ -197,14 +196,14 @@ static void begin_session(struct tls_connection *t)
     }
 }
 
-/* The handshake is good. What etcd looks at after it, in its order. */
+/* Runs the checks that etcd makes after a successful handshake, in etcd's order. */
 static void judge(struct tls_connection *t)
 {
     const X509 *shown = t->diagnosis.shown;
     bool compare = shown != NULL && t->tls->options.match_address;
     t->through = (!compare || tls_address_fits(&t->diagnosis)) && tls_not_revoked(t->ssl, &t->diagnosis);
     if (!t->through) {
-        SSL_shutdown(t->ssl); /* an orderly end without a reason, as etcd has it */
+        SSL_shutdown(t->ssl); /* like etcd, close cleanly without an error alert */
     }
     t->common_name = shown == NULL ? (struct bytes){0} : tls_common_name(shown);
 }
@@ -250,7 +249,7 @@ static void tell_rejected(struct tls_connection *t)
     arena_free(&arena);
 }
 
-/* Closed at once, a client that still sends would find a reset and not what it was told. */
+/* Fails the handshake. A server lingers, or a client that is still sending would get a reset instead of the alert. */
 static void refuse(struct tls_connection *t)
 {
     loop_timer_stop(t->connection->loop, &t->silence);
@@ -285,7 +284,7 @@ static void go_on(struct tls_connection *t)
     }
 }
 
-/* Sends what the last step has said, then goes on. */
+/* Sends the output of the last step, then continues the handshake. */
 static void send_out(struct tls_connection *t)
 {
     int error = send_rest(t);
@@ -317,7 +316,7 @@ static void step_done(struct tls_step *step, struct loop *loop)
     send_out(t);
 }
 
-/* In etcd's words. */
+/* The first timeout frees the handshake's slot. The second closes the connection, with etcd's error text. */
 static void on_silence(struct loop_timer *timer)
 {
     struct tls_connection *t = container_of(timer, struct tls_connection, silence);
@@ -339,7 +338,7 @@ static void on_silence(struct loop_timer *timer)
 
 /* --- the transport ------------------------------------------------------------------------------------------------ */
 
-/* A hello as clients had it in the last century. OpenSSL would still take it, and says nothing that Go doesn't. */
+/* Rejects an SSLv2-style ClientHello with Go's error text. OpenSSL would still accept it. */
 static bool refuse_ancient(struct tls_connection *t, uint8_t first)
 {
     static const uint8_t alert[] = {SSL3_RT_ALERT, 3, 1, 0, 2, SSL3_AL_FATAL, SSL_AD_PROTOCOL_VERSION};
@@ -370,7 +369,7 @@ static void tls_close(struct connection *connection)
     }
 }
 
-/* On an address for both. No greeting of TLS begins with a letter, and each line of HTTP does. */
+/* With plain_too, switches to plaintext if the first byte is a letter. HTTP starts with one; TLS never does. */
 static bool becomes_plain(struct tls_connection *t, uint8_t first)
 {
     struct connection *connection = t->connection;
@@ -381,7 +380,7 @@ static bool becomes_plain(struct tls_connection *t, uint8_t first)
     tls_close(connection);
     connection->transport = &connection_plain;
     connection->secure = false;
-    connection->hold = CONNECTION_FREE; /* its protocol is asked after this read */
+    connection->hold = CONNECTION_FREE; /* the protocol gets the bytes of this read */
     return true;
 }
 
@@ -389,13 +388,13 @@ static ssize_t read_handshake(struct tls_connection *t, uint8_t *out, size_t cap
 {
     ssize_t n = connection_plain.read(t->connection, out, cap);
     if (t->diagnosis.failure != NULL) {
-        return n; /* refused; nobody listens to what is still said */
+        return n; /* the handshake was rejected; the input is discarded */
     }
     if (n == 0) {
         bool cut = t->records.left > 0 || t->records.head_len > 0;
         tls_refuse(&t->diagnosis, cut ? NET_FAILURE_UNEXPECTED_EOF : NET_FAILURE_EOF, cut ? "unexpected EOF" : "EOF");
         tell_rejected(t);
-        return -ECONNRESET; /* for the protocol it has not begun, so it can't end */
+        return -ECONNRESET; /* not 0: the protocol has not started, so it must not see on_end */
     }
     if (n <= 0) {
         return n;
@@ -415,8 +414,8 @@ static ssize_t read_handshake(struct tls_connection *t, uint8_t *out, size_t cap
     return -EAGAIN;
 }
 
-/* What else has used OpenSSL on this thread may have left errors, which would be taken for the session's. There are hardly
- * ever any, and clearing none takes as long as a tenth of a record. */
+/* Clears errors that other users of OpenSSL left on this thread, which would be mistaken for the session's. It checks
+ * first, because there rarely are any, and clearing an empty queue costs a tenth as much as a record. */
 static void forget_errors(void)
 {
     if (ERR_peek_error() != 0) {
@@ -424,8 +423,8 @@ static void forget_errors(void)
     }
 }
 
-/* Opens all whole records of what has come; -EAGAIN if there is none. Nothing is asked for behind the last one: to find that
- * there is no more, SSL takes and gives back a buffer. */
+/* Decrypts all complete records of the input; -EAGAIN if there is none. It avoids a further SSL_read after the last
+ * record, because OpenSSL would allocate and free a buffer only to find no data. */
 static ssize_t open_records(struct tls_connection *t, uint8_t *out, size_t cap)
 {
     size_t got = 0;
@@ -439,11 +438,11 @@ static ssize_t open_records(struct tls_connection *t, uint8_t *out, size_t cap)
         return (ssize_t)got;
     }
     switch (SSL_get_error(t->ssl, n)) {
-    case SSL_ERROR_WANT_READ: /* never for writing, see bio_write */
+    case SSL_ERROR_WANT_READ: /* WANT_WRITE cannot occur; see bio_write */
         return -EAGAIN;
     case SSL_ERROR_ZERO_RETURN:
         return 0;
-    default: /* often an alert: a client is through before the server has judged its certificate */
+    default: /* often an alert: a client finishes before the server has verified its certificate */
         tls_explain(t->ssl, &t->diagnosis);
         t->over = true;
         return -EPROTO;
@@ -453,11 +452,11 @@ static ssize_t open_records(struct tls_connection *t, uint8_t *out, size_t cap)
 static ssize_t tls_read(struct connection *connection, uint8_t *out, size_t cap)
 {
     struct tls_connection *t = connection->transport_state;
-    uint8_t *raw = connection->loop->write_buffer; /* nobody writes while the loop reads */
+    uint8_t *raw = connection->loop->write_buffer; /* free for use, because nothing is written while the loop reads */
     if (!t->ready) {
         return read_handshake(t, out, cap);
     }
-    if (t->in.len > 0) { /* came with the end of the handshake */
+    if (t->in.len > 0) { /* input that arrived with the end of the handshake */
         ssize_t n = open_records(t, out, cap);
         if (t->in.len == 0) {
             buffer_free(&t->early);
@@ -471,12 +470,12 @@ static ssize_t tls_read(struct connection *connection, uint8_t *out, size_t cap)
     follow(&t->records, raw, (size_t)n);
     t->in = bytes_of(raw, (size_t)n);
     n = open_records(t, out, cap);
-    /* What is left stands behind a broken record, or behind the end: the next read ends the connection. */
+    /* Leftover input follows a corrupt record or a close_notify. Drop it; the next read closes the connection. */
     t->in = (struct bytes){0};
     return n;
 }
 
-/* Whoever is told -EAGAIN comes again with the same data when the socket has room: by then they may be sealed. */
+/* After -EAGAIN, the caller retries with the same data. Some of it may be encrypted already; `sealed` says how much. */
 static ssize_t tls_write(struct connection *connection, const uint8_t *data, size_t len)
 {
     struct tls_connection *t = connection->transport_state;
@@ -540,7 +539,7 @@ void tls_start(struct tls *tls, struct connection *connection, const char *host)
         loop_timer_set(connection->loop, &t->silence, loop_now_ms(connection->loop) + SILENCE_MS);
         connection_hold(connection, CONNECTION_MUTE);
     } else {
-        step_due(t); /* a client speaks first */
+        step_due(t); /* the client sends the first message */
     }
 }
 

@@ -1,15 +1,14 @@
 /* Schedules TLS handshakes. After a restart, thousands of clients connect at once. A handshake needs three times the
- * memory of an idle session, so the number in progress is limited and those already started go first. A handshake
- * whose client is slow to respond stops counting against the limit; the more of them stall, the shorter that timeout
- * gets. */
+ * memory of an idle session, so the number in progress is limited and those already started go first. A handshake whose
+ * client is slow to respond stops counting against the limit; that timeout shrinks as more handshakes stall. */
 #include "base/net/tls/tls_impl.h"
 
 #define UNDER_WAY 64
 #define PATIENCE_MS 1000
-/* What a thread takes at once, if there is as much: waking it, and the loop after it, costs as much as a part of a step. */
+/* The most steps that a worker takes at once. Batching pays, because waking it and then the loop is costly. */
 #define STEPS_AT_ONCE 4
 
-/* A client greets on all of its connections first, or servers would take it for a stranger on some. */
+/* A server prefers started handshakes. A client sends all its ClientHellos first, or servers would time some out. */
 static struct tls_step *next_due(struct tls *tls)
 {
     bool greets =

@@ -39,7 +39,7 @@ bool tls_hello_versions(struct bytes extension, unsigned legacy, unsigned min, u
         list = bytes_of(extension.data + 1, len);
     }
     while (extension.len == 0 && list.len > 0 && number_at(list, 0) > legacy) {
-        list = bytes_skip(list, 2); /* one that says nothing else knows all up to this one */
+        list = bytes_skip(list, 2); /* without the extension, it offers all versions up to `legacy` */
     }
     for (size_t at = 0; at + 2 <= list.len; at += 2) {
         if (number_at(list, at) >= min && number_at(list, at) <= max) {
@@ -50,7 +50,7 @@ bool tls_hello_versions(struct bytes extension, unsigned legacy, unsigned min, u
     return false;
 }
 
-/* Before OpenSSL looks at anything. */
+/* The ClientHello callback. It checks the versions before OpenSSL does, to fail with Go's error text. */
 static int judge(SSL *ssl, int *alert, void *arg)
 {
     struct buffer offered = {0};

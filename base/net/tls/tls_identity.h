@@ -1,5 +1,5 @@
-/* The identity that a TLS client presents. A member takes a call without a token as coming from the user that the
- * certificate's common name names, so a proxy must present none. */
+/* The identity that a TLS client presents. A member treats the certificate's common name as the user of a call without
+ * a token, so a proxy must present none. */
 #ifndef BASE_NET_TLS_TLS_IDENTITY_H
 #define BASE_NET_TLS_TLS_IDENTITY_H
 

@@ -11,44 +11,44 @@
 
 #define TLS_FILES 4
 
-/* What a file was when it was read: any of it is another one after an edit, a rename or a change of a link. */
+/* Identifies the version of a file that was read. It changes with an edit, a rename or a new symlink target. */
 struct tls_stamp {
     ino_t inode;
     off_t size;
     struct timespec changed; /* ctime, because tar and cp -p can give a new file the old mtime */
 };
 
-/* The next step of a connection's handshake, in the connection. */
+/* The next step of a handshake. It is embedded in the connection's TLS state. */
 struct tls_step {
-    void (*run)(struct tls_step *step);                     /* on another thread, which has the session for itself */
-    void (*done)(struct tls_step *step, struct loop *loop); /* then, on the loop */
+    void (*run)(struct tls_step *step);                     /* runs on a worker thread, with sole use of the session */
+    void (*done)(struct tls_step *step, struct loop *loop); /* runs on the loop afterwards */
     struct list node;
-    enum { TLS_WAITING, TLS_DUE, TLS_WORKING } phase; /* WAITING: for the other side */
-    bool begun;                                       /* it has a session */
-    bool counted, stalled;                            /* in under_way, in stalled */
+    enum { TLS_WAITING, TLS_DUE, TLS_WORKING } phase; /* TLS_WAITING: waiting for the peer */
+    bool begun;                                       /* the handshake has an SSL session */
+    bool counted, stalled;                            /* counted in tls.under_way; in tls.stalled */
 };
 
-#define TLS_WORKERS 2 /* more would take the processor from the core, and other work for the pool would wait behind */
+#define TLS_WORKERS 2 /* more would take CPU from the core, and delay other work on the thread pool */
 struct tls_worker {
     struct loop_work work;
     struct tls *tls;
-    struct list steps; /* that it does, one after another */
+    struct list steps; /* the steps that this worker runs, in order */
     bool busy;
 };
 
 struct tls {
     struct tls_options options;
-    struct arena arena; /* of its texts */
-    size_t users;       /* the owner, each connection, and workers that are busy */
-    /* On the loop. Of connections whose next step is due: the first one, or another. */
+    struct arena arena; /* holds the strings in `options` */
+    size_t users;       /* reference count: the owner, each connection and each busy worker */
+    /* Queues of steps that are due, used on the loop: first steps of handshakes, and later steps. */
     struct list newcomers, begun;
     struct tls_worker workers[TLS_WORKERS];
-    size_t under_way, stalled; /* a server's handshakes whose clients answer, and the others */
+    size_t under_way, stalled; /* server handshakes with responsive clients; with stalled clients */
 
-    pthread_mutex_t lock; /* for what follows: other threads make the sessions */
-    SSL_CTX *context;     /* of the files when they were last whole */
+    pthread_mutex_t lock; /* guards the next four fields, because worker threads create the sessions */
+    SSL_CTX *context;     /* built from the last consistent set of files */
     struct tls_stamp stamps[TLS_FILES];
-    struct tls_stamp unfit[TLS_FILES]; /* changed files that could not be used: the rest of them may be on its way */
+    struct tls_stamp unfit[TLS_FILES]; /* stamps of the last failed reload; the update may be incomplete */
     uint64_t looked_ms;
 
     pthread_mutex_t inventory_lock; /* separate from `lock`, which is held while files are read */
@@ -59,12 +59,12 @@ struct tls {
     } inventory;
 };
 
-/* What the judges of a handshake know, and say (SSL_get_app_data). */
+/* The input and result of a handshake's certificate checks (SSL_get_app_data). */
 struct tls_verify_result {
     const struct tls *tls;
-    char *host;    /* whom a client has called; NULL for a server */
-    char *peer;    /* from where a server is called: "127.0.0.1:53412" */
-    X509 *shown;   /* the other's certificate, once its chain is found to be good */
+    char *host;    /* the host that a client dialed; NULL for a server */
+    char *peer;    /* on a server, the client's address: "127.0.0.1:53412" */
+    X509 *shown;   /* the peer's certificate, once its chain is verified */
     char *failure; /* NULL = none so far */
     enum net_failure kind;
 };
@@ -72,24 +72,24 @@ struct tls_verify_result {
 void tls_refuse(struct tls_verify_result *diagnosis, enum net_failure kind, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-void tls_release(struct tls *tls); /* one user less */
-/* A session of the files as they are. NULL: OpenSSL has no memory. Any thread. */
+void tls_release(struct tls *tls); /* drops one reference */
+/* Creates a session, after reloading changed files. NULL if OpenSSL is out of memory. Any thread may call it. */
 SSL *tls_session(struct tls *tls);
 
-/* --- tls_handshake_queue.c -------------------------------------------------------------------------------------------------- */
+/* --- tls_handshake_queue.c ---------------------------------------------------------------------------------------- */
 
 void tls_steps_init(struct tls *tls);
 void tls_step_due(struct tls *tls, struct loop *loop, struct tls_step *step);
-/* Nothing is due any more, and others may begin: the handshake is over, or its client has said nothing for as long as
- * patience goes (stalls). */
+/* Frees the handshake's slot so that others may start. Call it when the handshake is over or, with `stalls`, when its
+ * client has been silent for tls_step_patience. */
 void tls_step_rest(struct tls *tls, struct loop *loop, struct tls_step *step, bool stalls);
-uint64_t tls_step_patience(const struct tls *tls); /* ms */
+uint64_t tls_step_patience(const struct tls *tls); /* in milliseconds */
 
 /* --- tls_verify.c ------------------------------------------------------------------------------------------------- */
 
 #define TLS_UNVERIFIED "tls: failed to verify certificate: x509: "
 
-/* Lets the context judge certificates as Go does. */
+/* Makes the context verify certificates as Go does. */
 void tls_verify_init(struct tls *tls, SSL_CTX *context);
 
 /* --- tls_files.c -------------------------------------------------------------------------------------------------- */
@@ -104,56 +104,56 @@ void tls_inventory_update(struct tls *tls, SSL_CTX *context);
 
 /* --- tls_library.c ------------------------------------------------------------------------------------------------ */
 
-/* What contexts are made with; NULL = the process's own. */
+/* The OpenSSL library context for new SSL contexts; NULL = the default one. */
 OSSL_LIB_CTX *tls_library(void);
 
 /* --- tls_revoked.c ------------------------------------------------------------------------------------------------ */
 
-/* Is none of those that the other side has shown revoked? Else the verdict says so. */
+/* Returns true if none of the peer's certificates is revoked. Otherwise records the failure in `diagnosis`. */
 bool tls_not_revoked(SSL *ssl, struct tls_verify_result *diagnosis);
 
 /* --- tls_names.c -------------------------------------------------------------------------------------------------- */
 
-/* The common name, which is the last if there are several, as Go has it; empty if there is none, or one with a NUL in it.
- * Whoever calls frees it with OPENSSL_free. */
+/* The common name; as in Go, the last one if there are several. It is empty if there is none or it contains a NUL. The
+ * caller frees it with OPENSSL_free. */
 struct bytes tls_common_name(const X509 *certificate);
 
-/* The certificate's addresses, or its DNS names; NULL-terminated. */
+/* The certificate's IP addresses if `addresses` is true, or else its DNS names. NULL-terminated. */
 const char *const *tls_names(struct arena *arena, const X509 *certificate, bool addresses);
-/* Is it valid for this host, a name or an address? The common name never counts. */
+/* Returns true if the certificate is valid for this host name or IP address. The common name is ignored. */
 bool tls_names_have(const X509 *certificate, const char *host);
-/* Is it one of those that the options let in? */
+/* Returns true if the certificate matches the allowed hosts or common names in the options. */
 bool tls_names_allowed(X509 *certificate, const struct tls_options *options);
-/* It is not valid for this host: the verdict says what it is valid for. */
+/* Records that the certificate is not valid for this host, and lists the names that it is valid for. */
 void tls_names_refuse(struct tls_verify_result *diagnosis, const X509 *certificate, const char *host);
-/* "a, b" */
+/* Joins the names as "a, b". */
 const char *tls_names_text(struct arena *arena, const char *const *names);
 
 /* --- tls_address.c ------------------------------------------------------------------------------------------------ */
 
-/* False: the verdict says why. */
+/* Returns true if the client's certificate matches its address. Otherwise records the failure in `diagnosis`. */
 bool tls_address_fits(struct tls_verify_result *diagnosis);
 
 /* --- tls_hello.c -------------------------------------------------------------------------------------------------- */
 
-/* Lets the context refuse clients that offer nothing known, in Go's words. The options outlive it. */
+/* Makes the context reject ClientHellos with no supported offer, with Go's error texts. `options` must outlive it. */
 void tls_hello_init(SSL_CTX *context, const struct tls_options *options);
-/* "[303 302]": 16-bit numbers. */
+/* Formats a list of 16-bit numbers in hex, as "[303 302]". */
 void tls_hello_numbers(struct bytes list, struct buffer *out);
-/* "[\"h2\" \"http/1.1\"]" of the names, each with its length before it. */
+/* Formats an ALPN list of length-prefixed names, as ["h2" "http/1.1"]. */
 void tls_hello_protocols(struct bytes list, struct buffer *out);
-/* Is one of the versions from min to max offered? extension: supported_versions, empty if there is none: then legacy
- * tells the latest. False: all that are offered, as tls_hello_numbers writes them. */
+/* Returns true if the client offers a version from min to max. `extension` is supported_versions; if it is empty,
+ * `legacy` is the highest version. On false, `offered` lists the client's versions as tls_hello_numbers does. */
 bool tls_hello_versions(struct bytes extension, unsigned legacy, unsigned min, unsigned max, struct buffer *offered);
 
 /* --- tls_suites.c ------------------------------------------------------------------------------------------------- */
 
-/* Those of version 1.2, as OpenSSL lists them. */
+/* Appends the TLS 1.2 cipher suites, in OpenSSL's list syntax. */
 void tls_suites(const struct tls_options *options, struct buffer *out);
 
 /* --- tls_text.c --------------------------------------------------------------------------------------------------- */
 
-/* Refuses with what OpenSSL says was wrong with this thread's last call, in Go's words. */
+/* Records the error of this thread's last OpenSSL call in `diagnosis`, in Go's wording. */
 void tls_explain(SSL *ssl, struct tls_verify_result *diagnosis);
 
 #endif

@@ -71,7 +71,7 @@ void tls_inventory_update(struct tls *tls, SSL_CTX *context)
     struct tls_inventory fresh = {0};
     const X509 *leaf = SSL_CTX_get0_certificate(context);
     STACK_OF(X509) *chain = NULL;
-    /* The system's CAs are not the operator's to renew. */
+    /* The system's CAs are left out, because the operator does not renew them. */
     STACK_OF(X509) *cas = *o->ca_file == '\0' ? NULL : X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
     SSL_CTX_get0_chain_certs(context, &chain);
     int intermediates = chain == NULL ? 0 : sk_X509_num(chain), authorities = cas == NULL ? 0 : sk_X509_num(cas);

@@ -13,7 +13,7 @@
 #define MOST 8
 
 static OSSL_PROVIDER *whole;
-static OSSL_ALGORITHM decoders[MOST + 1], keys[MOST + 1]; /* the last one is empty */
+static OSSL_ALGORITHM decoders[MOST + 1], keys[MOST + 1]; /* each ends with an empty entry */
 
 static bool is_one_of(const char *const *names, const char *aliases)
 {
@@ -24,7 +24,7 @@ static bool is_one_of(const char *const *names, const char *aliases)
     return *names != NULL;
 }
 
-/* Those of the names whose properties say this. */
+/* Copies the default provider's algorithms that are in `names` and have `property`. */
 static void choose(OSSL_ALGORITHM *out, int operation, const char *const *names, const char *property)
 {
     int transient;
@@ -48,7 +48,7 @@ static const OSSL_ALGORITHM *query(void *context, int operation, int *transient)
                                           : OSSL_PROVIDER_query_operation(whole, operation, transient);
 }
 
-/* Groups and signatures of TLS. */
+/* Passes on the default provider's TLS groups and signature algorithms. */
 static int tell_capabilities(void *context, const char *capability, OSSL_CALLBACK *tell, void *arg)
 {
     (void)context;

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-/* Names are C strings elsewhere: one with a NUL in it would be taken for what stands before that. */
+/* Rejects a name with a NUL, because other code treats names as C strings and would see only the part before it. */
 static bool is_text(struct bytes name)
 {
     return name.len == 0 || memchr(name.data, '\0', name.len) == NULL;
@@ -147,7 +147,7 @@ const char *tls_names_text(struct arena *arena, const char *const *names)
     return text;
 }
 
-/* Without SANs, and its common name would fit. */
+/* Returns true if the certificate has no SANs, but its common name matches the host. */
 static bool is_legacy(const X509 *leaf, const char *host)
 {
     struct bytes name = tls_common_name(leaf);

@@ -1,4 +1,4 @@
-/* Judges a context's own certificate as the other side of a handshake would, without a connection. Each function
+/* Validates a context's own certificate as the other side of a handshake would, without a connection. Each function
  * returns NULL or the reason for a rejection, in the arena. The context must have a certificate and be unused. */
 #ifndef BASE_NET_TLS_TLS_OWN_H
 #define BASE_NET_TLS_TLS_OWN_H
@@ -6,16 +6,16 @@
 #include "base/arena.h"
 #include "base/net/tls/tls.h"
 
-/* What is wrong whichever CA the other side trusts: the syntax, the validity dates or the key usage. */
+/* Checks what does not depend on the peer's CAs: the syntax, the validity dates and the key usage. */
 const char *tls_own_error(struct arena *arena, const struct tls *tls);
-/* Why the chain does not lead to a CA that the judge trusts. */
+/* Checks that the chain leads to a CA that `judge`, the peer's context, trusts. */
 const char *tls_own_chain_error(struct arena *arena, const struct tls *tls, const struct tls *judge);
 const char *tls_own_host_error(struct arena *arena, const struct tls *tls, const char *host);
-/* Why the judge's CRL is unusable, or rejects the certificate. */
+/* Checks that the CRL of `judge` is usable and does not list the certificate. */
 const char *tls_own_crl_error(struct arena *arena, const struct tls *tls, const struct tls *judge);
-/* Whether the judge's allowed common names and host names admit the certificate. */
+/* Returns true if the certificate matches the common names or host names that `judge` allows. */
 bool tls_own_is_allowed(const struct tls *tls, const struct tls *judge);
-/* Days until the certificate, or the first of its issuers in its file or the judge's CA file, expires. */
+/* Days until the first expiry among the certificate and its issuers, from its own file and the CA file of `judge`. */
 int tls_own_days_left(const struct tls *tls, const struct tls *judge);
 
 #endif

@@ -30,7 +30,7 @@ static void tell_revoked(const X509 *certificate, struct tls_verify_result *diag
 static bool none_revoked(X509_CRL *list, SSL *ssl, struct tls_verify_result *diagnosis)
 {
     STACK_OF(X509_REVOKED) *revoked = X509_CRL_get_REVOKED(list);
-    STACK_OF(X509) *others = SSL_get_peer_cert_chain(ssl); /* a server's has no leaf */
+    STACK_OF(X509) *others = SSL_get_peer_cert_chain(ssl); /* on a server, this excludes the leaf */
     const X509 *found = has_serial(revoked, diagnosis->shown) ? diagnosis->shown : NULL;
     for (int i = 0; i < sk_X509_num(others) && found == NULL; i++) {
         found = has_serial(revoked, sk_X509_value(others, i)) ? sk_X509_value(others, i) : NULL;

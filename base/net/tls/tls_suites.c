@@ -2,8 +2,8 @@
 #include "base/net/tls/tls_impl.h"
 #include <string.h>
 
-/* In the order of a server's preference, which no list of names changes. OpenSSL's name NULL: a suite of TLS 1.3, all
- * of which are always there; "": one that nobody should use any more, and OpenSSL does not have. */
+/* In the server's order of preference, which the configured list does not change. `openssl` is NULL for TLS 1.3 suites,
+ * which are always enabled, and "" for obsolete suites that OpenSSL lacks. */
 static const struct {
     const char *name, *openssl;
 } suites[] = {
@@ -37,7 +37,7 @@ static const struct {
 };
 #define SUITES (sizeof suites / sizeof suites[0])
 #define BY_DEFAULT_FROM 3
-#define BY_DEFAULT_TO 15 /* the last with perfect forward secrecy that Go offers by itself */
+#define BY_DEFAULT_TO 15 /* exclusive; Go's default suites all have forward secrecy */
 
 bool tls_suite_known(const char *name)
 {

@@ -1,7 +1,7 @@
 /* Certificate verification by the rules of Go's crypto/x509. OpenSSL parses certificates and checks signatures. Its own
  * verifier is not used: it tries only one path to a root, and many of its rules differ from Go's.
  *
- * A chain starts with the leaf and ends with a trusted certificate. Error texts are Go's, without the prefix "x509: ". */
+ * A chain runs from the leaf to a trusted certificate. Error texts are Go's, without the prefix "x509: ". */
 #ifndef BASE_NET_TLS_TLS_X509_H
 #define BASE_NET_TLS_TLS_X509_H
 
@@ -36,7 +36,7 @@ bool tls_has_unhandled_extension(const X509 *certificate); /* a critical one */
 
 /* --- tls_signature.c ---------------------------------------------------------------------------------------------- */
 
-/* NULL if the issuer may sign certificates and has signed this one. This text has its prefix. */
+/* NULL if the issuer may sign certificates and has signed this one. This error text includes its prefix. */
 const char *tls_signature_error(X509 *certificate, const X509 *issuer);
 /* Why Go does not use this RSA key, or NULL. Also NULL for no key or another type of key. */
 const char *tls_rsa_key_error(const EVP_PKEY *key);

@@ -25,8 +25,7 @@ static Otlp__Value *add(Otlp__Span *span, struct arena *arena, const char *key)
     return attribute->value;
 }
 
-/* Replaces invalid bytes with '?'. Keys need not be UTF-8, but one invalid string makes the collector reject the
- * batch. */
+/* Keys need not be UTF-8, but one invalid string makes the collector reject the batch. Bad bytes become '?'. */
 void trace_attribute_text(Otlp__Span *span, struct arena *arena, const char *key, struct bytes text)
 {
     Otlp__Value *value = add(span, arena, key);
