@@ -156,7 +156,7 @@ void slabs_free(struct slabs *slabs, void *object, size_t size)
     struct slabs_block **open = &slabs->open[size / SLABS_STEP];
     struct slabs_block *block = (struct slabs_block *)((uintptr_t)object & ~(uintptr_t)(SLABS_BLOCK - 1));
     bool had_room = has_room(block, size);
-    CHECK(block->used > 0, "a object is given back twice");
+    CHECK(block->used > 0, "an object is given back twice");
     /* Release an empty block, unless it is the only one of its size with free space: it would soon be needed again. */
     if (--block->used == 0 && *open != NULL && !(*open == block && block->next == NULL)) {
         if (had_room) {

@@ -143,6 +143,21 @@ def test_its_folder_is_away(folder):
         refuses(member, path, lambda: os.mkdir(home), "no such file or directory")
 
 
+def test_a_large_response_waits_for_its_record_too(folder):
+    home = os.path.join(folder, "log")
+    os.mkdir(home)
+    member = Member(f"--audit-log={home}/audit.log", "--audit-strict").start()
+    try:
+        with Stubs(member) as stubs:
+            for i in range(20):
+                stubs.kv.Put(pb.PutRequest(key=b"a%d" % i, value=bytes(50000)), timeout=10)
+            shutil.rmtree(home)
+            error = stubs.kv.DeleteRange.future(pb.DeleteRangeRequest(key=b"a", range_end=b"b", prev_kv=True), timeout=20).exception()
+            check(error is not None and "not recorded in the audit log yet" in error.details(), error)
+    finally:
+        member.close()
+
+
 def test_its_disk_is_full(folder):
     if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", folder], capture_output=True).returncode != 0:
         raise tally.Skipped("no file system can be mounted here")

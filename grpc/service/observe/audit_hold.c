@@ -11,19 +11,39 @@ struct held {
     struct call *call;
     struct list node;
     uint64_t end; /* audit.end after the call's record */
-    struct bytes answer;
+    struct bytes response;
+    struct call_source *source; /* instead of response, if the response is streamed */
+    uint64_t source_bytes;
 };
 
-static void left(struct call *call, int reason)
+static void send_response(struct held *held)
 {
-    (void)reason;
-    list_remove(&((struct held *)call->state)->node);
+    if (held->source != NULL) {
+        call_reply_stream(held->call, held->source_bytes, held->source);
+    } else {
+        call_reply_encoded(held->call, held->response, false);
+    }
 }
 
-static void keep(struct call *call, struct bytes answer)
+static void drop_response(struct held *held)
 {
-    static const struct call_handler handler = {.on_cancel = left};
-    struct held *held = container_of(call->ops, struct held, ops);
+    if (held->source != NULL) {
+        held->source->end(held->source);
+    }
+}
+
+static void canceled(struct call *call, int reason)
+{
+    (void)reason;
+    struct held *held = call->state;
+    list_remove(&held->node);
+    drop_response(held);
+}
+
+static void keep(struct held *held)
+{
+    static const struct call_handler handler = {.on_cancel = canceled};
+    struct call *call = held->call;
     struct audit *audit = held->services->audit;
     call->ops = held->transport;
     call->stage_ns[CALL_ANSWERED] = clock_monotonic_ns();
@@ -33,24 +53,33 @@ static void keep(struct call *call, struct bytes answer)
     }
     /* A campaign's record can be written before its response is ready. Nothing would wake the loop to release it. */
     if (audit->end <= audit->safe) {
-        call_reply_encoded(call, answer, false);
+        send_response(held);
         return;
     }
     call->handler = &handler;
     call->state = held;
-    held->answer = answer;
     held->end = audit->end;
     list_push_back(&audit->held, &held->node);
 }
 
-static void reply(struct call *call, const ProtobufCMessage *message)
-{
-    keep(call, pb_pack(message, &call->arena));
-}
-
 static void reply_encoded(struct call *call, struct bytes encoded, bool copied)
 {
-    keep(call, copied ? arena_copy(&call->arena, encoded) : encoded);
+    struct held *held = container_of(call->ops, struct held, ops);
+    held->response = copied ? arena_copy(&call->arena, encoded) : encoded;
+    keep(held);
+}
+
+static void reply(struct call *call, const ProtobufCMessage *message)
+{
+    reply_encoded(call, pb_pack(message, &call->arena), false);
+}
+
+static void reply_stream(struct call *call, uint64_t length, struct call_source *source)
+{
+    struct held *held = container_of(call->ops, struct held, ops);
+    held->source = source;
+    held->source_bytes = length;
+    keep(held);
 }
 
 bool audit_admit(const struct services *services, struct call *call, const ProtobufCMessage *request)
@@ -69,6 +98,7 @@ bool audit_admit(const struct services *services, struct call *call, const Proto
     held->ops = *call->ops;
     held->ops.reply = reply;
     held->ops.reply_encoded = reply_encoded;
+    held->ops.reply_stream = reply_stream;
     held->transport = call->ops;
     held->services = services;
     held->call = call;
@@ -87,8 +117,9 @@ void audit_mark_written(struct audit *audit, uint64_t safe, const char *broken)
         }
         list_remove(&held->node);
         if (held->end <= safe) {
-            call_reply_encoded(held->call, held->answer, false);
+            send_response(held);
         } else {
+            drop_response(held);
             call_fail_text(held->call, GRPC_UNAVAILABLE,
                            "the change was applied, but it is not recorded in the audit log yet (--audit-strict): %s",
                            broken);
