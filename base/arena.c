@@ -41,8 +41,8 @@ static void block_free(struct arena *a, struct arena_block *block)
     free(block);
 }
 
-/* The address that the caller gets for `size` bytes at `at`. An empty allocation shares its offset with the next one, so
- * under AddressSanitizer it points to the end of the block instead. */
+/* The address that the caller gets for `size` bytes at `at`. Under AddressSanitizer an empty allocation points to the end
+ * of the block, because at its own offset it would point to the next allocation, which is accessible. */
 static inline void *hand_out(struct arena_block *block, uint8_t *at, size_t size)
 {
     if (ADDRESS_SANITIZER) {

@@ -52,7 +52,7 @@ static void check_certificate(const struct side *side, const char *file, const s
     struct arena *arena = &side->config->arena;
     const char *error = tls_own_error(arena, own);
     if (error != NULL) {
-        const bool of_usage = strstr(error, "usage") != NULL;
+        const bool of_usage = !tls_own_has_usage(own);
         report_defect(arena_printf(arena, "%s would be rejected", file), error,
                       of_usage ? arena_printf(arena, "issue a certificate with the extended key usage %s", usage)
                                : "issue a new certificate, or correct this machine's clock if the dates are right");
@@ -89,9 +89,9 @@ static void check_listener(const struct side *side, const struct tls *own, const
 static void check_crl(const struct side *side, const struct tls *own, const struct tls *listener)
 {
     struct arena *arena = &side->config->arena;
-    const char *error = tls_own_crl_error(arena, own, listener);
-    if (error != NULL &&
-        (side->peer || !bytes_has_prefix(bytes_str(error), bytes_str("transport: certificate serial")))) {
+    bool revoked;
+    const char *error = tls_own_crl_error(arena, own, listener, &revoked);
+    if (error != NULL && (side->peer || !revoked)) {
         report_defect(arena_printf(arena, "the CRL %s would reject connections", side->tls->crl_file), error,
                       "the CRL must be a readable DER file that does not revoke this member's certificate");
     }

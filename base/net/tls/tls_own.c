@@ -44,6 +44,12 @@ const char *tls_own_error(struct arena *arena, const struct tls *tls)
     return error != NULL ? error : tls_rsa_key_error(X509_get0_pubkey(leaf_of(tls)));
 }
 
+bool tls_own_has_usage(const struct tls *tls)
+{
+    return X509_get_extended_key_usage(leaf_of(tls)) &
+           (XKU_ANYEKU | (tls->options.server ? XKU_SSL_SERVER : XKU_SSL_CLIENT));
+}
+
 const char *tls_own_chain_error(struct arena *arena, const struct tls *tls, const struct tls *judge)
 {
     return verify(arena, tls, SSL_CTX_get_cert_store(judge->context));
@@ -61,12 +67,13 @@ const char *tls_own_host_error(struct arena *arena, const struct tls *tls, const
     return text;
 }
 
-const char *tls_own_crl_error(struct arena *arena, const struct tls *tls, const struct tls *judge)
+const char *tls_own_crl_error(struct arena *arena, const struct tls *tls, const struct tls *judge, bool *revoked)
 {
     struct tls_verify_result result = {.tls = judge, .shown = leaf_of(tls)};
     SSL *session = SSL_new(judge->context);
     CHECK(session != NULL);
     const char *text = tls_not_revoked(session, &result) ? NULL : arena_printf(arena, "%s", result.failure);
+    *revoked = result.kind == NET_FAILURE_CERTIFICATE;
     free(result.failure);
     SSL_free(session);
     return text;

@@ -22,7 +22,7 @@ static void tell_revoked(const X509 *certificate, struct tls_verify_result *diag
     for (int i = 0; i < ASN1_STRING_length(serial); i++) {
         buffer_printf(&hex, "%02x", ASN1_STRING_get0_data(serial)[i]);
     }
-    tls_refuse(diagnosis, NET_FAILURE_OTHER, "transport: certificate serial %.*s revoked", (int)hex.len,
+    tls_refuse(diagnosis, NET_FAILURE_CERTIFICATE, "transport: certificate serial %.*s revoked", (int)hex.len,
                (const char *)hex.data);
     buffer_free(&hex);
 }
