@@ -453,7 +453,7 @@ bool serve_close(struct serving *serving)
 
 int serve(struct config *config)
 {
-    /* Never freed: the process ends when it is over, and with it what the loop still holds (connections that close). */
+    /* Never freed: the process exits afterwards, which also releases the connections that are still closing. */
     static struct serving the_one;
     struct serving *serving = &the_one;
     settle_memory();
