@@ -7,13 +7,13 @@
  *
  * The operations follow. script_client.h describes their options.
  *
- *     start [.members=3] [.absent=N] [.early] [.scarce] [.auth] [.jwt=METHOD] [FLAG...]    as the first line
+ *     start [.members=3] [.absent=N] [.early] [.scarce] [.auth] [.jwt=METHOD] [FLAG...]    counts once, before all others
  *     grpc|send|cancel SERVICE/METHOD FIELDS       json|socket PATH FIELDS      http PATH [.method=M]
  *     raw, frame, close|shutdown|stall|starve|read
  *     dial, call|more|abort|hold|release|block SERVICE/METHOD FIELDS            with kedge's client
  *     forge .header=JSON .claims=JSON [.signature=TEXT]                         sets $forged
  *     wait MS, jump MS (without the timers in between), slow NS (for each read of the clock)
- *     pause|resume log|store|worker|pool|audit     freeze|thaw|stop MEMBER
+ *     pause|resume log|store|worker|pool|audit [.to=MEMBER]     freeze|thaw|stop MEMBER
  *
  * After each line the members run until they rest, or for .steps=N. .times=N repeats the line before that. */
 #include "base/check.h"
@@ -219,7 +219,7 @@ static unsigned threads_named(struct bytes name)
                                        : MEMBER_AUDIT;
 }
 
-static void control(struct bytes what, struct bytes argument)
+static void control(struct bytes what, struct bytes argument, struct bytes line)
 {
     const uint64_t number = strtoull((const char *)argument.data, NULL, 10);
     struct serving *member = member_fixture_member(number);
@@ -232,6 +232,7 @@ static void control(struct bytes what, struct bytes argument)
         member_system.read_ns = number % 400000;
     } else if (script_is(what, "pause")) {
         member_system.paused |= threads_named(argument);
+        member_system.paused_member = script_number(&run.script, line, ".to", 0);
     } else if (script_is(what, "resume")) {
         member_system.paused &= ~threads_named(argument);
     } else if (script_is(what, "freeze") || script_is(what, "thaw")) {
@@ -273,7 +274,7 @@ static void operate(struct bytes line)
     } else if (script_is(what, "forge") && run.sign_method != NULL) {
         forge(line);
     } else {
-        control(what, argument);
+        control(what, argument, line);
     }
 }
 
@@ -366,6 +367,16 @@ static void start(struct bytes line)
     }
 }
 
+static struct bytes start_line(struct script *script)
+{
+    for (struct bytes line; script_line(script, &line);) {
+        if (bytes_has_prefix(line, bytes_str("start"))) {
+            return line;
+        }
+    }
+    return bytes_str("");
+}
+
 static void finish(void)
 {
     script_library_close();
@@ -395,13 +406,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memset(&run, 0, sizeof run);
     run.script = (struct script){.vocabulary = &vocabulary, .rest = bytes_of(data, size), .budget = BYTES_MAX};
     script_client_open(&run.script, &observer);
-    struct bytes first = bytes_str("");
-    if (bytes_has_prefix(run.script.rest, bytes_str("start"))) {
-        script_line(&run.script, &first);
-    }
-    const struct bytes rest = run.script.rest;
-    start(first);
-    play(rest);
+    start(start_line(&run.script));
+    play(bytes_of(data, size));
     finish();
     arena_free(&run.script.arena);
     return 0;

@@ -5,6 +5,7 @@
 #include "base/mailbox.h"
 #include "base/net/dial.h"
 #include "base/net/listener.h"
+#include "base/pb/pb.h"
 #include "base/random.h"
 #include "server/report/audit_log.h"
 #include <crypt.h>
@@ -25,6 +26,7 @@
 
 struct thread {
     enum member_threads kind;
+    uint64_t member;
     void *(*run)(void *arg); /* NULL after the join */
     void *arg;
     struct mailbox *jobs; /* where it last waited */
@@ -40,7 +42,7 @@ struct port {
 struct client {
     uint8_t common_name[64];
     size_t common_name_len;
-    bool secure;
+    bool has_certificate;
 };
 
 struct member_system member_system;
@@ -50,7 +52,7 @@ static struct {
     bool open; /* libFuzzer's own calls get the real clock */
     struct random random;
     struct thread threads[THREADS], *running;
-    size_t thread_count;
+    size_t thread_count, member_count;
     struct list pool; /* of pool_job.node */
     struct port ports[LISTENERS];
     size_t port_count;
@@ -152,6 +154,8 @@ void __wrap_thread_start(pthread_t *id, const char *name, void *(*run)(void *arg
                                                                    : MEMBER_WORKER,
                               .run = run,
                               .arg = arg};
+    the.member_count += thread->kind == MEMBER_LOG; /* a member starts that thread first */
+    thread->member = the.member_count;
     run_thread(thread);
 }
 
@@ -238,7 +242,9 @@ bool member_system_work(void)
     bool any = (member_system.paused & MEMBER_POOL) == 0 && run_pool();
     for (size_t i = 0; i < the.thread_count; i++) {
         struct thread *thread = &the.threads[i];
-        if (thread->run != NULL && (member_system.paused & thread->kind) == 0 && has_jobs(thread)) {
+        const bool paused = (member_system.paused & thread->kind) != 0 &&
+                            (member_system.paused_member == 0 || member_system.paused_member == thread->member);
+        if (thread->run != NULL && !paused && has_jobs(thread)) {
             run_thread(thread);
             any = true;
         }
@@ -278,9 +284,9 @@ static void accepted(struct listener *listener, struct connection *connection)
     CHECK(getpeername(connection->fd.fd, (struct sockaddr *)&from, &size) == 0);
     if (from.sun_path[1] != '\0') {
         const struct client *client = &the.clients[atoi(from.sun_path + 1)];
-        connection->secure = client->secure;
+        connection->secure = true;
         connection->common_name =
-            client->common_name_len == 0 ? (struct bytes){0} : bytes_of(client->common_name, client->common_name_len);
+            client->has_certificate ? bytes_of(client->common_name, client->common_name_len) : (struct bytes){0};
     }
     the.accepted++;
     snprintf(connection->peer, sizeof connection->peer, "127.0.0.%zu:%zu", 1 + the.accepted % 2, 50000 + the.accepted);
@@ -320,9 +326,11 @@ int member_system_connect(int port, struct bytes common_name)
         struct sockaddr_un own;
         const socklen_t size = client_address(the.client_count, &own);
         struct client *client = &the.clients[the.client_count++];
-        client->secure = true;
-        client->common_name_len =
-            common_name.len < sizeof client->common_name ? common_name.len : sizeof client->common_name;
+        /* TLS makes any other name empty (tls_common_name). */
+        const bool is_text = common_name.len <= sizeof client->common_name && utf8_valid(common_name) &&
+                             memchr(common_name.data, '\0', common_name.len) == NULL;
+        client->has_certificate = common_name.len > 0;
+        client->common_name_len = is_text ? common_name.len : 0;
         memcpy(client->common_name, common_name.data, client->common_name_len);
         CHECK(bind(fd, (struct sockaddr *)&own, size) == 0);
     }

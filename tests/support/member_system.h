@@ -14,11 +14,12 @@
 enum member_threads { MEMBER_LOG = 1, MEMBER_STORE = 2, MEMBER_WORKER = 4, MEMBER_POOL = 8, MEMBER_AUDIT = 16 };
 
 struct member_system {
-    uint64_t now_ns;  /* the monotonic clock; the wall clock follows it */
-    uint64_t read_ns; /* how long each read of the clock takes; a large value makes every turn late */
-    unsigned paused;  /* enum member_threads that do no work for now */
-    bool exiting;     /* the pool works without member_system_work, because the server waits for it at its end */
-    const char *dir;  /* private; it is emptied after each input */
+    uint64_t now_ns;        /* the monotonic clock; the wall clock follows it */
+    uint64_t read_ns;       /* how long each read of the clock takes; a large value makes every turn late */
+    unsigned paused;        /* enum member_threads that do no work for now */
+    uint64_t paused_member; /* only that member's threads are paused; 0 = those of all. The pool is shared. */
+    bool exiting;           /* the pool works without member_system_work, because the server waits for it at its end */
+    const char *dir;        /* private; it is emptied after each input */
 };
 extern struct member_system member_system;
 

@@ -68,7 +68,7 @@ const struct script_pool script_pools[] = {
     {".times", "2 3 5 20"},
     {".cut", "1 2 5 100"},
     {".window", "0 200 5000"},
-    {".tls", "x*0 alice root <b>\\xff"},
+    {".tls", "x*0 alice root <b>\\xc3\\xa4\\n \\xff"},
     {".port", "metrics"},
     {".method", "GET POST HEAD OPTIONS PUT"},
     {".opcode", "1 0 128 130 136 137 138"},
@@ -202,7 +202,7 @@ void script_generate(struct random *random, struct buffer *out)
     } else if (kind < 89) {
         generate_simple(random, "wait wait jump", "1 100 600 1100 3000 8000 31000", ".steps=", out);
     } else if (kind < 95) {
-        generate_simple(random, "pause pause resume", "log log store worker pool pool audit", ".steps=", out);
+        generate_simple(random, "pause pause resume", "log log store worker pool pool audit", ".steps= .to=", out);
     } else if (kind < 97) {
         generate_simple(random, "freeze freeze thaw stop slow", "1 1 2 3 100000", ".steps=", out);
     } else if (kind < 98) {
