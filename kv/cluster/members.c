@@ -457,7 +457,7 @@ static int conf_change(struct kv *kv, int type, uint64_t id, struct bytes contex
 {
     struct members_json json = {.member.name = ""};
     if (type < ADD_NODE || type > ADD_LEARNER ||
-        (type != REMOVE_NODE && (members_json_read(context, arena, &json) != 0 || json.member.id != id || id == 0))) {
+        (type != REMOVE_NODE && (members_json_read(context, arena, &json) != 0 || json.member.id != id))) {
         return ERR_MALFORMED;
     }
     struct kv_member *there = member_find(&kv->members, id);
@@ -465,7 +465,8 @@ static int conf_change(struct kv *kv, int type, uint64_t id, struct bytes contex
     if (error != 0) {
         return error;
     }
-    if (leaves_no_voter(kv, type, there, &json)) {
+    /* Only an addition gets here with the ID 0. A client may ask to update that member, and is told that there is none. */
+    if (id == 0 || leaves_no_voter(kv, type, there, &json)) {
         return ERR_MALFORMED;
     }
     if (type == REMOVE_NODE) {
