@@ -336,10 +336,13 @@ static void start(struct bytes line)
     struct script *script = &run.script;
     const char *chosen[40] = {0};
     size_t count = 0;
-    for (struct bytes rest = line, word; count < 38 && (word = script_word(&rest)).len > 0;) {
+    for (struct bytes rest = line, word; count < 37 && (word = script_word(&rest)).len > 0;) {
         if (is_among(word, script_flags)) {
             chosen[count++] = (const char *)script_value(script, word).data;
         }
+    }
+    if (memmem(line.data, line.len, "--audit", strlen("--audit")) != NULL) {
+        chosen[count++] = "--audit-log=DIR/audit"; /* the other audit flags require it */
     }
     const struct bytes method = script_option(script, line, ".jwt");
     if (is_among(method, "HS256 ES256 EdDSA RS256 PS256")) {
