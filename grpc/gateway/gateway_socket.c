@@ -82,6 +82,10 @@ bool gateway_socket_accept(struct http1_request *request)
 {
     char accepted[WEBSOCKET_ACCEPT_BYTES];
     struct bytes key = http1_header(request, "sec-websocket-key");
+    if (!http1_can_upgrade(request)) {
+        http1_error(request, 400, "a websocket handshake requires HTTP/1.1");
+        return false;
+    }
     if (key.len != 24 || !http1_same_text(http1_header(request, "sec-websocket-version"), "13")) {
         http1_error(request, 400, "a websocket handshake requires version 13 and a base64 key of 16 bytes");
         return false;

@@ -93,9 +93,10 @@ void http1_urgent(struct http1_request *request, unsigned give_up_ms);
 uint64_t http1_sent_bytes(const struct http1_request *request);
 bool http1_blocked(const struct http1_request *request);
 void http1_stream_end(struct http1_request *request);
-/* Switches to another protocol (status 101; HTTP/1.1 only). Input then goes to on_body, which the caller must set, and
+/* Switches to another protocol (status 101), if http1_can_upgrade. Input then goes to on_body, which the caller must set, and
  * http1_stream_write sends raw bytes. Finish with http1_stream_end. */
 void http1_upgrade(struct http1_request *request, const char *protocol);
+bool http1_can_upgrade(const struct http1_request *request); /* false for HTTP/1.0 */
 bool http1_upgraded(const struct http1_request *request);
 void http1_stream_abort(struct http1_request *request); /* closes the connection, truncating the body */
 /* Closes immediately, dropping queued output, without on_abort. Do not call it from one of the request's callbacks. */

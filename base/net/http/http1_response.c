@@ -176,10 +176,16 @@ void http1_stream_begin(struct http1_request *request, int status, const char *c
     connection_flush(h->connection);
 }
 
+bool http1_can_upgrade(const struct http1_request *request)
+{
+    return container_of(request, const struct http1, request)->head.minor == 1;
+}
+
 void http1_upgrade(struct http1_request *request, const char *protocol)
 {
     struct http1 *h = http1_of(request);
-    CHECK(h->phase == HTTP1_HANDLER && !h->streaming && h->head.minor == 1, "upgrade after the response has started");
+    CHECK(h->phase == HTTP1_HANDLER && !h->streaming, "upgrade after the response has started");
+    CHECK(http1_can_upgrade(request));
     http1_set(request, "Upgrade", protocol);
     http1_set(request, "Connection", "Upgrade");
     h->keep_alive = true; /* so that put_head does not add "Connection: close" */
