@@ -44,7 +44,7 @@ static void test_messages_are_the_same_however_the_bytes_are_cut(void **state)
         struct buffer told = {0};
         read_in_pieces(buffer_bytes(&stream), step, &told);
         buffer_append(&told, "", 1);
-        assert_string_equal(told.data, "hello||packed+|end|");
+        assert_string_equal((const char *)told.data, "hello||packed+|end|");
         buffer_free(&told);
     }
     buffer_free(&stream);

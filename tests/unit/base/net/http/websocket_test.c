@@ -40,7 +40,7 @@ static void test_messages_come_whole_however_they_are_cut(void **state)
             }
         }
         buffer_append(&told, "", 1);
-        assert_string_equal(told.data, "9 ?;1 Hello;");
+        assert_string_equal((const char *)told.data, "9 ?;1 Hello;");
         buffer_free(&told);
         websocket_free(&w);
     }
