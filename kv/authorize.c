@@ -21,54 +21,54 @@ struct authorization {
     size_t lease_left;
 };
 
-static int permit(struct authorization *j, enum auth_right right, ProtobufCBinaryData key, ProtobufCBinaryData end)
+static int permit(struct authorization *check, enum auth_right right, ProtobufCBinaryData key, ProtobufCBinaryData end)
 {
-    return auth_permit(&j->kv->auth, &j->who, right, op_bytes(key), op_bytes(end));
+    return auth_permit(&check->kv->auth, &check->who, right, op_bytes(key), op_bytes(end));
 }
 
-static void begin_txn(struct authorization *j, const Etcdserverpb__TxnRequest *txn)
+static void begin_txn(struct authorization *check, const Etcdserverpb__TxnRequest *txn)
 {
-    struct frame *frame = arena_zalloc(j->arena, sizeof *frame);
-    *frame = (struct frame){.around = j->frame, .txn = txn};
-    j->frame = frame;
+    struct frame *frame = arena_zalloc(check->arena, sizeof *frame);
+    *frame = (struct frame){.around = check->frame, .txn = txn};
+    check->frame = frame;
 }
 
 /* Revoking a lease, or attaching a key to it, requires write permission on all of the lease's keys. */
-static void begin_lease(struct authorization *j, int64_t id)
+static void begin_lease(struct authorization *check, int64_t id)
 {
-    bool asks = id != 0 && lease_exists(j->kv->leases, id) && auth_root(&j->kv->auth, &j->who) != 0;
-    j->lease = asks ? id : 0;
-    j->lease_left = SIZE_MAX;
+    bool asks = id != 0 && lease_exists(check->kv->leases, id) && auth_root(&check->kv->auth, &check->who) != 0;
+    check->lease = asks ? id : 0;
+    check->lease_left = SIZE_MAX;
 }
 
-static int begin_put(struct authorization *j, const Etcdserverpb__PutRequest *put)
+static int begin_put(struct authorization *check, const Etcdserverpb__PutRequest *put)
 {
-    int error = permit(j, AUTH_WRITE, put->key, (ProtobufCBinaryData){0});
+    int error = permit(check, AUTH_WRITE, put->key, (ProtobufCBinaryData){0});
     if (error == 0) {
-        begin_lease(j, put->lease);
-        j->put = put;
+        begin_lease(check, put->lease);
+        check->put = put;
     }
     return error;
 }
 
-static int delete_range(struct authorization *j, const Etcdserverpb__DeleteRangeRequest *del)
+static int delete_range(struct authorization *check, const Etcdserverpb__DeleteRangeRequest *del)
 {
-    int error = permit(j, AUTH_WRITE, del->key, del->range_end);
-    return error != 0 || !del->prev_kv ? error : permit(j, AUTH_READ, del->key, del->range_end);
+    int error = permit(check, AUTH_WRITE, del->key, del->range_end);
+    return error != 0 || !del->prev_kv ? error : permit(check, AUTH_READ, del->key, del->range_end);
 }
 
-static int operation(struct authorization *j, const Etcdserverpb__RequestOp *op)
+static int operation(struct authorization *check, const Etcdserverpb__RequestOp *op)
 {
     switch (op->request_case) {
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
-        return permit(j, AUTH_READ, op->request_range->key, op->request_range->range_end);
+        return permit(check, AUTH_READ, op->request_range->key, op->request_range->range_end);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
-        return begin_put(j, op->request_put);
+        return begin_put(check, op->request_put);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-        return delete_range(j, op->request_delete_range);
+        return delete_range(check, op->request_delete_range);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         if (!CANARY(NESTED_UNJUDGED)) {
-            begin_txn(j, op->request_txn);
+            begin_txn(check, op->request_txn);
         }
         return 0;
     default:
@@ -77,81 +77,82 @@ static int operation(struct authorization *j, const Etcdserverpb__RequestOp *op)
 }
 
 /* Checks the next compare or operation of the innermost txn, or leaves that txn at its end. */
-static int next(struct authorization *j)
+static int next(struct authorization *check)
 {
-    struct frame *frame = j->frame;
+    struct frame *frame = check->frame;
     const Etcdserverpb__TxnRequest *txn = frame->txn;
     size_t at = frame->at++;
     if (at < txn->n_compare) {
-        return permit(j, AUTH_READ, txn->compare[at]->key, txn->compare[at]->range_end);
+        return permit(check, AUTH_READ, txn->compare[at]->key, txn->compare[at]->range_end);
     }
     at -= txn->n_compare;
     if (at < txn->n_success) {
-        return operation(j, txn->success[at]);
+        return operation(check, txn->success[at]);
     }
     at -= txn->n_success;
     if (at < txn->n_failure) {
-        return operation(j, txn->failure[at]);
+        return operation(check, txn->failure[at]);
     }
-    j->frame = frame->around;
+    check->frame = frame->around;
     return 0;
 }
 
 static int lease_key(void *arg, struct bytes key)
 {
-    struct authorization *j = arg;
-    return auth_permit(&j->kv->auth, &j->who, AUTH_WRITE, key, (struct bytes){0});
+    struct authorization *check = arg;
+    return auth_permit(&check->kv->auth, &check->who, AUTH_WRITE, key, (struct bytes){0});
 }
 
-static struct authorization *keep(const struct authorization *j)
+static struct authorization *keep(const struct authorization *check)
 {
-    return memcpy(arena_alloc(j->arena, sizeof *j), j, sizeof *j);
+    return memcpy(arena_alloc(check->arena, sizeof *check), check, sizeof *check);
 }
 
 struct authorization *authorize_txn(struct kv *kv, struct auth_who who, const Etcdserverpb__TxnRequest *txn,
                                     struct arena *arena)
 {
-    struct authorization j = {.kv = kv, .who = who, .arena = arena};
-    begin_txn(&j, txn);
-    return keep(&j);
+    struct authorization check = {.kv = kv, .who = who, .arena = arena};
+    begin_txn(&check, txn);
+    return keep(&check);
 }
 
 struct authorization *authorize_entry(struct kv *kv, struct auth_who who,
                                       const Etcdserverpb__InternalRaftRequest *request, struct arena *arena, int *error)
 {
-    struct authorization j = {.kv = kv, .who = who, .arena = arena};
+    struct authorization check = {.kv = kv, .who = who, .arena = arena};
     *error = 0;
     if (request->put != NULL) {
-        *error = begin_put(&j, request->put);
+        *error = begin_put(&check, request->put);
     } else if (request->delete_range != NULL) {
-        *error = delete_range(&j, request->delete_range);
+        *error = delete_range(&check, request->delete_range);
     } else if (request->txn != NULL) {
-        begin_txn(&j, request->txn);
+        begin_txn(&check, request->txn);
     } else if (request->lease_revoke != NULL) {
-        begin_lease(&j, request->lease_revoke->id);
+        begin_lease(&check, request->lease_revoke->id);
     }
-    bool more = j.frame != NULL || j.lease != 0 || (j.put != NULL && j.put->prev_kv);
-    return *error == 0 && more ? keep(&j) : NULL;
+    bool more = check.frame != NULL || check.lease != 0 || (check.put != NULL && check.put->prev_kv);
+    return *error == 0 && more ? keep(&check) : NULL;
 }
 
-int authorize_step(struct authorization *j, size_t *budget)
+int authorize_step(struct authorization *check, size_t *budget)
 {
     int progress = 0;
     while (progress == 0) {
-        if (j->lease != 0) {
-            progress = lease_authorize_keys(j->kv->leases, j->lease, &j->lease_left, lease_key, j, budget);
-            j->lease = progress == 0 ? 0 : j->lease;
-        } else if (j->put != NULL) {
-            const Etcdserverpb__PutRequest *put = j->put;
-            j->put = NULL;
-            progress = put->prev_kv ? permit(j, AUTH_READ, put->key, (ProtobufCBinaryData){0}) : 0;
-        } else if (j->frame == NULL) {
+        if (check->lease != 0) {
+            progress =
+                lease_authorize_keys(check->kv->leases, check->lease, &check->lease_left, lease_key, check, budget);
+            check->lease = progress == 0 ? 0 : check->lease;
+        } else if (check->put != NULL) {
+            const Etcdserverpb__PutRequest *put = check->put;
+            check->put = NULL;
+            progress = put->prev_kv ? permit(check, AUTH_READ, put->key, (ProtobufCBinaryData){0}) : 0;
+        } else if (check->frame == NULL) {
             return KV_DONE;
         } else if (*budget == 0) {
             return KV_MORE;
         } else {
             --*budget;
-            progress = next(j);
+            progress = next(check);
         }
     }
     return progress;

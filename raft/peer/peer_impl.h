@@ -215,7 +215,7 @@ void peer_inactive(struct peer *peer, const char *action, const char *why);
 int peer_deliver(struct peer_transport *t, const struct raft_message *message);
 
 /* Sets the host, port and TLS configuration of a request from a URL. */
-void peer_address(const struct peer_transport *t, const struct url *url, struct http1_ask *ask);
+void peer_address(const struct peer_transport *t, const struct url *url, struct http1_ask *request);
 /* Parses comma-separated URLs, and skips those that need TLS if it is not configured. Returns NULL, or an error
  * text. */
 const char *peer_parse_urls(const struct peer_transport *t, struct arena *arena, const char *text,
