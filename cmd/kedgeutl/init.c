@@ -1,12 +1,12 @@
 /* kedgeutl init: writes the certificates and configuration files of a new cluster, renews the certificates, or adds a
  * member. Each of the three creates exactly one directory. */
 #include "base/text/redact.h"
+#include "base/text/shell.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/init_ca.h"
 #include "cmd/kedgeutl/init_config.h"
 #include "snapshot/s3/object_url.h"
 #include "snapshot/stream/age.h"
-#include "base/text/shell.h"
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>

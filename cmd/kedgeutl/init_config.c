@@ -4,10 +4,10 @@
 #include "base/check.h"
 #include "base/os/read_file.h"
 #include "base/text/gotext.h"
+#include "base/text/shell.h"
 #include "cmd/kedgeutl/init_ca.h"
 #include "server/config/yaml.h"
 #include "snapshot/s3/object_url.h"
-#include "base/text/shell.h"
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>

@@ -39,5 +39,4 @@ const char *init_config_parse(struct arena *arena, struct bytes text, struct ini
 const char *init_config_load(struct arena *arena, const char *root, struct init_members *members,
                              struct init_shared *shared);
 
-
 #endif

@@ -3,13 +3,13 @@
 
 #include "base/error.h"
 #include "base/os/write_all.h"
+#include "base/text/shell.h"
 #include "cmd/kedgeutl/data.h"
 #include "cmd/kedgeutl/init_config.h"
 #include "core/member/history.h"
 #include "core/member/replay.h"
 #include "kv/recovery/backend_meta.h"
 #include "raft/wal/wal_salvage.h"
-#include "base/text/shell.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 /* Builds the recovery instructions that startup errors include. */
 #include "server/startup/advice.h"
 
-#include "server/migrate/convert.h"
 #include "base/text/shell.h"
+#include "server/migrate/convert.h"
 #include <inttypes.h>
 
 const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t id)
@@ -12,8 +12,7 @@ const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t 
         arena,
         "run %s`kedgectl member add %s --peer-urls=%s` against another member, then start this one with an empty data "
         "directory, `--initial-cluster-state=existing`, and the --initial-cluster that was printed",
-        forget, shell_quote(arena, c->name),
-        shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)));
+        forget, shell_quote(arena, c->name), shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)));
 }
 
 static const char *restored_dir(struct arena *arena, const struct config *c)
@@ -32,15 +31,15 @@ const char *advice_restore_command(struct arena *arena, const struct config *c, 
         source_flag = " --skip-hash-check"; /* etcd's own database has no checksum */
     }
     bool token = strcmp(c->initial_cluster_token, "etcd-cluster") != 0;
-    return arena_printf(
-        arena,
-        "kedgeutl snapshot restore %s%s --data-dir=%s --name=%s --initial-cluster=%s "
-        "--initial-advertise-peer-urls=%s%s%s",
-        file == NULL ? "BACKUP" : shell_quote(arena, file), source_flag, shell_quote(arena, data_dir),
-        shell_quote(arena, c->name),
-        shell_quote(arena, config_members_text(arena, c->initial_members, c->initial_member_count)),
-        shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)),
-        token ? " --initial-cluster-token=" : "", token ? shell_quote(arena, c->initial_cluster_token) : "");
+    return arena_printf(arena,
+                        "kedgeutl snapshot restore %s%s --data-dir=%s --name=%s --initial-cluster=%s "
+                        "--initial-advertise-peer-urls=%s%s%s",
+                        file == NULL ? "BACKUP" : shell_quote(arena, file), source_flag, shell_quote(arena, data_dir),
+                        shell_quote(arena, c->name),
+                        shell_quote(arena, config_members_text(arena, c->initial_members, c->initial_member_count)),
+                        shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)),
+                        token ? " --initial-cluster-token=" : "",
+                        token ? shell_quote(arena, c->initial_cluster_token) : "");
 }
 
 /* A configuration file overrides --data-dir, and a service may be confined to its data directory, so move the data. */
@@ -54,8 +53,7 @@ static const char *use_restored(struct arena *arena, const struct config *c)
     return arena_printf(arena,
                         "stop the member, move the directory member in %s aside, put %s/member in its place with the "
                         "same owner, and start it%s",
-                        shell_quote(arena, c->data_dir), restored,
-                        *c->wal_dir != '\0' ? " without wal-dir" : "");
+                        shell_quote(arena, c->data_dir), restored, *c->wal_dir != '\0' ? " without wal-dir" : "");
 }
 
 const char *advice_restore(struct arena *arena, const struct config *c, const char *file)

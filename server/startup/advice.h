@@ -5,7 +5,6 @@
 
 #include "server/config/config.h"
 
-
 /* How to rejoin the cluster with an empty data directory. id is this member's old ID, or 0 if it has already been
  * removed. The text starts with a verb. */
 const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t id);

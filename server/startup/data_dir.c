@@ -3,12 +3,12 @@
 
 #include "base/os/dir.h"
 #include "base/os/permission.h"
+#include "base/text/shell.h"
 #include "core/member/repair_log.h"
 #include "server/migrate/etcd_readable_file.h"
 #include "server/startup/advice.h"
 #include "server/startup/refuse.h"
 #include "server/storage/index_cache_file.h"
-#include "base/text/shell.h"
 #include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>

@@ -6,6 +6,7 @@
 #include "base/os/clock.h"
 #include "base/os/dir.h"
 #include "base/random.h"
+#include "base/text/shell.h"
 #include "kv/cluster/members_json.h"
 #include "server/migrate/convert.h"
 #include "server/migrate/etcd_readable.h"
@@ -19,7 +20,6 @@
 #include "server/startup/restore_hint.h"
 #include "server/startup/verdict.h"
 #include "server/storage/index_cache_file.h"
-#include "base/text/shell.h"
 
 #include <errno.h>
 #include <fcntl.h>

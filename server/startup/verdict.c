@@ -2,11 +2,11 @@
 #include "server/startup/verdict.h"
 
 #include "base/error.h"
+#include "base/text/shell.h"
 #include "server/startup/advice.h"
 #include "server/startup/data_dir.h"
 #include "server/startup/join.h"
 #include "server/startup/refuse.h"
-#include "base/text/shell.h"
 
 #include <inttypes.h>
 
@@ -173,8 +173,7 @@ static const char *remove_database(struct member *member, bool has_spare)
     return arena_printf(
         arena,
         "the WAL has every entry since %s: run `mv %s %s`, and the next start rebuilds the database from the WAL",
-        has_spare ? "the etcd-readable database was written" : "the first",
-        shell_quote(arena, member->backend_path),
+        has_spare ? "the etcd-readable database was written" : "the first", shell_quote(arena, member->backend_path),
         shell_quote(arena, arena_printf(arena, "%s.damaged", member->db_path)));
 }
 
