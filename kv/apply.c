@@ -473,9 +473,6 @@ static int start_auth(struct kv *kv, struct kv_apply *apply)
     struct auth_entry entry = {
         .request = apply->request, .index = apply->index, .now_ms = apply->now_ms, .arena = apply->arena};
     int error = auth_apply(&kv->auth, &entry);
-    if (error == ERR_MALFORMED) {
-        skip(apply, "the name of its user or role is too long");
-    }
     if (error != 0) {
         return refuse(apply, error);
     }

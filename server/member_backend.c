@@ -87,7 +87,7 @@ static struct kv_config state_settings(const struct member *member)
         .quota_bytes = config->quota_backend_bytes,
         .max_txn_ops = (uint32_t)config->max_txn_ops,
         .max_request_bytes = (uint32_t)config->max_request_bytes,
-        .token_ttl_ms = config->auth_token_ttl_s * 1000,
+        .token_ttl_ms = (config->auth_token_ttl_s < UINT32_MAX ? config->auth_token_ttl_s : UINT32_MAX) * 1000,
         .signer = member->signer,
         .traffic = member->traffic,
         .max_learners = config->max_learners <= 0 ? KV_NO_LEARNERS : (uint32_t)config->max_learners,

@@ -94,7 +94,7 @@ static int user_add(struct auth *auth, const Etcdserverpb__AuthUserAddRequest *r
         return ERR_USER_EMPTY;
     }
     if (strlen(r->name) > BACKEND_NAME_MAX) {
-        return ERR_MALFORMED; /* etcd exits */
+        return ERR_REQUEST_TOO_LARGE; /* etcd exits */
     }
     if (auth_user(auth, r->name, arena, &old) != ERR_USER_NOT_FOUND) {
         return ERR_USER_ALREADY_EXIST;
@@ -190,7 +190,7 @@ static int role_add(struct auth *auth, const Etcdserverpb__AuthRoleAddRequest *r
         return ERR_ROLE_EMPTY;
     }
     if (strlen(r->name) > BACKEND_NAME_MAX) {
-        return ERR_MALFORMED; /* etcd exits */
+        return ERR_REQUEST_TOO_LARGE; /* etcd exits */
     }
     if (auth_role(auth, r->name, arena, &old) != ERR_ROLE_NOT_FOUND) {
         return ERR_ROLE_ALREADY_EXIST;

@@ -443,7 +443,7 @@ static void conf_state_store(struct kv *kv)
     buffer_free(&json);
 }
 
-/* Raft cannot go on without a voter. */
+/* Raft cannot go on without a voter. Two concurrent removals can both pass the checks before their proposal. */
 static bool leaves_no_voter(const struct kv *kv, int type, const struct kv_member *there,
                             const struct members_json *json)
 {
@@ -467,7 +467,7 @@ static int conf_change(struct kv *kv, int type, uint64_t id, struct bytes contex
     }
     /* Only an addition gets here with the ID 0. A client may ask to update that member, and is told that there is none. */
     if (id == 0 || leaves_no_voter(kv, type, there, &json)) {
-        return ERR_MALFORMED;
+        return id == 0 ? ERR_MALFORMED : ERR_NOT_ENOUGH_STARTED_MEMBERS;
     }
     if (type == REMOVE_NODE) {
         change_remove(kv, there, context);

@@ -205,7 +205,7 @@ static int sign_face(const struct auth_signer *face, const struct auth_who *who,
     char id[PASSWORD_ID_BYTES];
     password_id(password_hash, id);
     buffer_printf(&part, "{\"exp\":%" PRId64 ",\"password_id\":\"%s\",\"revision\":%" PRIu64 ",\"username\":",
-                  (clock_wall_ns() + signer->ttl_ns) / 1000000000, id, who->revision);
+                  (clock_wall_ns() / 1000 + signer->ttl_ns / 1000) / 1000000, id, who->revision);
     gojson_string(&part, bytes_str(who->name));
     buffer_append(&part, "}", 1);
     buffer_append(&text, ".", 1);

@@ -153,7 +153,7 @@ class Server(contextlib.ExitStack):
         self.callback(self.member.close)
         self.plain = {"client": self.member.endpoint, "metrics": f"127.0.0.1:{free_port()}", "peer": f"127.0.0.1:{self.member.peer_port}"}
         self.secure = {port: f"127.0.0.1:{free_port()}" for port in ("client", "metrics")}
-        self.member.flags = [*certificates.server_flags(authority)[:4], "--bcrypt-cost=4", "--unsafe-no-fsync", "--auth-token-ttl=3600",
+        self.member.flags = [*certificates.server_flags(authority)[:4], "--bcrypt-cost=4", "--unsafe-no-fsync", "--auth-token-ttl=18446744073709551615",
                              *(f"--listen-{port}-urls=http://{self.plain[port]},https://{self.secure[port]}" for port in self.secure), *flags]
         if not plain_api:
             self.secure["grpc"] = f"127.0.0.1:{free_port()}"

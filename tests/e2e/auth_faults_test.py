@@ -224,7 +224,7 @@ def test_signed_tokens_must_say_who_and_when():
         secret, path = b"a secret of the members", os.path.join(folder, "key")
         with open(path, "wb") as file:
             file.write(secret)
-        with Member(f"--auth-token=jwt,sign-method=HS256,priv-key={path},ttl=1m", "--bcrypt-cost=4", "--log-level=debug") as member:
+        with Member(f"--auth-token=jwt,sign-method=HS256,priv-key={path},ttl=2562047h", "--bcrypt-cost=4", "--log-level=debug") as member:
             prepare(member.start())
             with Caller(member) as c:
                 whole = {"username": "reader", "revision": revision(member), "exp": int(time.time()) + 60}

@@ -1,6 +1,7 @@
 /* Committed entries that only a faulty or hostile peer proposes. */
 #include "base/violation.h"
 #include "kv/auth/auth.h"
+#include "kv/cluster/members.h"
 #include "kv/lease/lease.h"
 #include "raft/codec.h"
 #include "tests/support/core_fixture.h"
@@ -66,6 +67,8 @@ static void test_entries_that_make_etcd_panic_change_nothing(void **state)
     commit_change(bed, RAFT_ADD_NODE, 2, "no JSON");
     commit_change(bed, RAFT_ADD_NODE, 2, "{\"id\":3}");
     commit_change(bed, RAFT_ADD_NODE, 0, "{\"id\":0}");
+    assert_int_equal(members_apply_conf_change(bed->kv, RAFT_REMOVE_NODE, bed->config.member_id, bytes_str("")),
+                     ERR_NOT_ENOUGH_STARTED_MEMBERS);
     commit_change(bed, RAFT_REMOVE_NODE, bed->config.member_id, "");
     core_fixture_crash(bed);
     core_fixture_ready(bed);
