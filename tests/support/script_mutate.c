@@ -179,8 +179,9 @@ static void change_value(const struct script_vocabulary *vocabulary, struct rand
     if (value.data == NULL || one_in(random, 3)) {
         change_bytes(value.data == NULL ? word : value, edit);
     } else {
+        const char *general = one_in(random, 2) ? numbers : texts;
         edit->part = value;
-        script_pick(random, pool_of(vocabulary, name, one_in(random, 2) ? numbers : texts), &edit->with);
+        script_pick(random, one_in(random, 3) ? general : pool_of(vocabulary, name, general), &edit->with);
     }
 }
 

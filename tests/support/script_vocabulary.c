@@ -45,7 +45,7 @@ const struct script_pool script_pools[] = {
     {"rev", "$won"},
     {"watch_id", "0 0 1 2 7 -1"},
     {"name user role .user", "alice alice alice bob root a a\\xff x*0 x*600"},
-    {"password .password", "pw pw other $rootpassword x*0 x*73 x*5000"},
+    {"password .password", "pw pw other $rootpassword x*0 x*73 x*5000 x*70000"},
     {"hashedPassword", "x*0 x*0 JDJhJDA0JA== !"},
     {"peerURLs", "http://127.0.0.1:22380 http://127.0.0.1:42380 https://a.example:1 unix://a:1 a"},
     {"version", "0 1 2 3.6 3.6.0 3.7 3.8"},
