@@ -22,7 +22,7 @@ from tally import check, until
 PROGRAM = sys.argv[1] if len(sys.argv) > 1 else None
 OWN = PROGRAM is None or os.path.basename(PROGRAM).startswith("kedge")
 
-ANSWERS = ("done", "etcdserver: server stopped")
+ANSWERS = ("done", "etcdserver: server stopped", "etcdserver: leader changed")  # the last: a paused member lost its leader
 NOT_TAKEN = ("GOAWAY received", "failed to connect to all addresses")
 AT_ONCE = 1.0  # seconds: the member goes on for as long after it was removed
 
