@@ -229,6 +229,12 @@ static void take_op(struct txn_run *run)
         response->response_txn = run->compared;
         return;
     }
+    if (request->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET) {
+        /* Only a peer can commit an empty operation. It does nothing, but the encoder needs a response for each one. */
+        response->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_TXN;
+        response->response_txn = txn_response_new(run->arena);
+        return;
+    }
     run->program = grown(run->arena, run->program, run->count, &run->capacity, sizeof run->program[0]);
     run->program[run->count++] = (struct op){request, response};
 }

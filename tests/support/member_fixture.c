@@ -265,6 +265,7 @@ void member_fixture_close(void)
         stop_member(id);
     }
     member_system.exiting = true;
+    member_system_work(); /* a member may have stopped while the pool was paused */
     for (size_t i = 0; i < cluster.options.running; i++) {
         free_member(cluster.members[i]);
         cluster.members[i] = NULL;
