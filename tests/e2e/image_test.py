@@ -17,6 +17,7 @@ import threading
 import time
 import urllib.request
 
+import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 import tally
@@ -210,7 +211,7 @@ def test_a_watcher_across_an_image_sees_each_revision_once(cluster):
 
         def requests():
             yield pb.WatchRequest(create_request=pb.WatchCreateRequest(
-                key=b"\0", range_end=b"\0", start_revision=start))
+                key=b"\0", range_end=b"\0", start_revision=start + len(seen)))
             done.wait()
 
         before, seen = installed(late), []
@@ -223,11 +224,16 @@ def test_a_watcher_across_an_image_sees_each_revision_once(cluster):
                     last = leader.kv.Put(pb.PutRequest(key=b"w%d" % (i % 10), value=VALUE), timeout=20).header.revision
         finally:
             late.process.send_signal(signal.SIGCONT)
-        for response in call:
+        while not seen or seen[-1] < last:
+            try:
+                response = next(call)
+            except grpc.RpcError as error:  # a member that is behind for a request timeout ends its watches
+                check("its data is behind" in error.details(), error)
+                wait_for("the image", lambda: installed(late) > before)
+                call = s.watch.Watch(requests())
+                continue
             check(not response.canceled, f"the watch was cancelled: {response.cancel_reason}")
             seen += [event.kv.mod_revision for event in response.events]
-            if seen and seen[-1] >= last:
-                break
         done.set()
         call.cancel()
     check(seen == list(range(start, last + 1)), f"from {start} to {last} were seen: {seen[:5]}...{seen[-5:]}")
