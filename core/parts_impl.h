@@ -94,8 +94,9 @@ struct lease_calls {
 /* updates.c: the last leader that became known, when, and in which term. */
 struct elected {
     uint64_t ms, term;
-    uint64_t leader, previous; /* previous: the leader before it, or RAFT_NONE */
-    bool is_news;              /* waiting requests have not been notified yet */
+    uint64_t leader, previous;   /* previous: the leader before it, or RAFT_NONE */
+    bool previous_was_connected; /* at the time of the election */
+    bool is_news;                /* waiting requests have not been notified yet */
 };
 
 /* wal_jobs.c */

@@ -368,13 +368,14 @@ void propose_refuse(struct core *core, int refusal)
     propose_leader_changed(core);
 }
 
-/* True if the new leader's first entry is applied, and the old leader is disconnected and so forwards nothing more. */
+/* True if the new leader's first entry is applied, and the old leader was disconnected before the election. One that
+ * was still connected, as after a leadership transfer, may have forwarded proposals that are not yet committed. */
 static bool old_leader_is_gone(const struct core *core)
 {
     uint64_t old = core->elected.previous;
     return old != RAFT_NONE && old != core->config.member_id && old != core->elected.leader &&
-           core->env->active_since_ms != NULL && members_active_since(core, old) == 0 &&
-           raft_term_at(core->raft, core->applied) == core->elected.term;
+           core->env->active_since_ms != NULL && !core->elected.previous_was_connected &&
+           members_active_since(core, old) == 0 && raft_term_at(core->raft, core->applied) == core->elected.term;
 }
 
 /* A proposal is lost if another entry was applied in its place, or if it went to a leader that is gone. */

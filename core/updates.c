@@ -60,6 +60,7 @@ static void soft_state(struct core *core, const struct raft_update *update)
         core->elected.ms = core->now_ms;
         core->elected.term = update->term;
         core->elected.previous = core->elected.leader;
+        core->elected.previous_was_connected = members_active_since(core, core->elected.previous) != 0;
         core->elected.leader = update->leader;
         core->stats.leader_changes_total++;
     }

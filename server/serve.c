@@ -133,13 +133,13 @@ static void stop_clients(void *owner)
     server_stop(serving->server, STOP_GRACE_MS, clients_stopped, serving);
 }
 
-/* Transfers leadership while clients are still served, so that their requests are forwarded to the new leader. */
-static void transfer_and_stop(void *owner)
+static void announce_and_stop(void *owner)
 {
     struct serving *serving = owner;
-    leadership_transfer_on_stop(&serving->leadership, stop_clients, serving);
+    stop_notice_send(&serving->stop_notice, &serving->peers, stop_clients, serving);
 }
 
+/* Transfers leadership while clients are still served, so that their requests are forwarded to the new leader. */
 void serve_stop(struct serving *serving)
 {
     if (!serving->stopping) {
@@ -150,7 +150,7 @@ void serve_stop(struct serving *serving)
             notify_stopping(); /* otherwise systemd would kill a removed member that rejoins */
         }
         backup_abort(&serving->backup);
-        stop_notice_send(&serving->stop_notice, &serving->peers, transfer_and_stop, serving);
+        leadership_transfer_on_stop(&serving->leadership, announce_and_stop, serving);
     }
 }
 
@@ -162,10 +162,10 @@ static void restart_now(void *owner)
     stop_clients(owner); /* a signal arrived during the transfer */
 }
 
-static void transfer_and_restart(void *owner)
+static void announce_and_restart(void *owner)
 {
     struct serving *serving = owner;
-    leadership_transfer_on_stop(&serving->leadership, restart_now, serving);
+    stop_notice_send(&serving->stop_notice, &serving->peers, restart_now, serving);
 }
 
 static void restart_due(struct loop_timer *timer)
@@ -174,7 +174,7 @@ static void restart_due(struct loop_timer *timer)
     if (!serving->stopping) {
         serving->stopping = true;
         backup_abort(&serving->backup);
-        stop_notice_send(&serving->stop_notice, &serving->peers, transfer_and_restart, serving);
+        leadership_transfer_on_stop(&serving->leadership, announce_and_restart, serving);
     }
 }
 

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#define TIMEOUT_MS 250
+#define TIMEOUT_MS 1000
 
 static void finish_one(struct stop_notice *notice)
 {

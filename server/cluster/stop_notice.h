@@ -1,6 +1,9 @@
 /* Announces a clean stop to the peers, so that their diagnosis can tell a planned restart from a crash. This is best
  * effort: etcd and older releases of kedge respond with 404, and a peer that is slow to respond is skipped.
  *
+ * A leader sends the notice after its leadership transfer, and forwards proposals to the new leader while it waits. A
+ * peer that has responded has heard of the new term, so it sends no more proposals to this member.
+ *
  * Thread: the event loop. */
 #ifndef SERVER_CLUSTER_STOP_NOTICE_H
 #define SERVER_CLUSTER_STOP_NOTICE_H
@@ -14,7 +17,7 @@ struct stop_notice {
     void *owner;
 };
 
-/* Calls `done` once, within 250 ms. If no peer is connected, calls it before returning. */
+/* Calls `done` once, within a second. If no peer is connected, calls it before returning. */
 void stop_notice_send(struct stop_notice *notice, struct peers *peers, void (*done)(void *owner), void *owner);
 
 #endif

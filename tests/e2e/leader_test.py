@@ -3,6 +3,7 @@
 words; leases through followers; a leader that is asked to stop hands over first."""
 
 import os
+import signal
 import sys
 import threading
 import time
@@ -12,7 +13,7 @@ from etcd3.etcdrpc import rpc_pb2 as pb
 
 import tally
 from cluster import Cluster, Stubs
-from tally import expect
+from tally import expect, wait_for
 
 
 def failure(call):
@@ -103,6 +104,32 @@ def test_a_leader_that_is_stopped_hands_over_first(cluster):
     text = leader.output(200)
     expect("the old leader tells of it", "leadership transfer starting" in text and "leadership transfer finished" in text, text)
     expect("no writer waits as long as an election takes at least", max(gaps) < 1, max(gaps))
+    leader.start()
+
+
+def test_a_leader_that_is_stopped_forwards_the_writes_of_a_slow_follower(cluster):
+    """The follower still takes the old leader for the leader when it reads the request."""
+    if os.path.basename(cluster.program or "") == "etcd":
+        return
+    leader = cluster.leader()
+    slow = cluster.followers()[0]
+    slow.stop()  # so that it is not the transferee, which is the member that has been connected longest
+    slow.start()
+    cluster.wait_connected()
+    with Stubs(slow) as s:
+        s.put(b"k")
+        slow.process.send_signal(signal.SIGSTOP)
+        try:
+            write = s.kv.Put.future(pb.PutRequest(key=b"k"), timeout=10)
+            time.sleep(0.05)
+            leader.process.send_signal(signal.SIGTERM)
+            wait_for("the transfer", lambda: "leadership transfer finished" in leader.output(10))
+            time.sleep(0.05)
+        finally:
+            slow.process.send_signal(signal.SIGCONT)
+        answer = failure(write.result)
+        expect("the write reaches the new leader", answer[0] == "OK", answer)
+    leader.stop()
     leader.start()
 
 
