@@ -3,8 +3,17 @@
 import os
 import shutil
 import subprocess
+import time
 import tempfile
 import time
+
+
+def validity(days):
+    """OpenSSL 3.4 and later refuse a negative -days, and older releases have no -not_after."""
+    if days >= 0 or b"-not_after" not in subprocess.run(["openssl", "x509", "-help"], capture_output=True, check=True).stderr:
+        return ["-days", str(days)]
+    start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + day * 86400)) for day in (days - 1, days))
+    return ["-not_before", start, "-not_after", end]
 
 
 class Authority:
@@ -36,7 +45,7 @@ class Authority:
             file.write("keyUsage=critical,digitalSignature,keyEncipherment\n")
             file.write(f"subjectAltName={hosts}\n" if hosts else "")
         self._run("x509", "-req", "-in", request, "-CA", self.certificate, "-CAkey", self.path(f"{self.name}.key"),
-                  "-set_serial", str(self.serial), "-days", str(days), "-extfile", extensions, "-out", part + ".crt")
+                  "-set_serial", str(self.serial), *validity(days), "-extfile", extensions, "-out", part + ".crt")
         for ending in (".crt", ".key"):
             os.rename(part + ending, self.path(name + ending))
         return self.pair(name)
