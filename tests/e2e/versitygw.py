@@ -19,15 +19,15 @@ def is_built():
 class Gateway:
     """As Store of buckets.py, as far as a program's environment needs it."""
 
-    def __init__(self, folder, *under):
+    def __init__(self, folder, *under, host="127.0.0.1"):
         """under: a command that starts it, such as nice."""
         self.port = free_port()
-        self.endpoint = f"http://127.0.0.1:{self.port}"
+        self.endpoint = f"http://{host}:{self.port}"
         self.log = open(os.path.join(folder, "log"), "ab")
         for name in ("data", "versions"):
             os.mkdir(os.path.join(folder, name))
         self.process = subprocess.Popen(
-            [*under, PROGRAM, "--port", f"127.0.0.1:{self.port}", "--access", buckets.ID, "--secret", buckets.SECRET,
+            [*under, PROGRAM, "--port", f"{host}:{self.port}", "--access", buckets.ID, "--secret", buckets.SECRET,
              "posix", "--versioning-dir", os.path.join(folder, "versions"), os.path.join(folder, "data")],
             stdout=self.log, stderr=self.log, stdin=subprocess.DEVNULL)
         wait_for("the store answers", self.answers, 20)

@@ -4,6 +4,7 @@ QEMU emulates the CPU, so a test needs no hardware virtualization, and no kubele
 share a bridge in a network namespace without a route out. The test has the address HOST there.
 """
 
+import base64
 import os
 import shlex
 import shutil
@@ -84,6 +85,10 @@ class Node:
 
     def write(self, path, content, mode="644"):
         self.run(f"install -D -m {mode} /dev/stdin {path}", content if isinstance(content, bytes) else content.encode())
+
+    def fetch(self, parent, name, target):
+        """Copies the directory parent/name into the host's directory `target`."""
+        run("tar", "-xC", target, stdin=base64.b64decode(self.run(f"tar -cC {parent} {name} | base64")))
 
     def load_image(self, archive):
         self.run("ctr -n k8s.io images import -", (BUILT / archive).read_bytes())
