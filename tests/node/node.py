@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -20,6 +21,7 @@ import tally
 BUILT = ROOT / "build/node"
 PROGRAMS = BUILT / "kubernetes/bin"
 HOST = "10.0.0.254"
+SPAWNER = ThreadPoolExecutor(1)  # a parent death signal comes when the parent's thread ends
 
 
 def run(*argv, stdin=b"", timeout=600, **how):
@@ -28,6 +30,11 @@ def run(*argv, stdin=b"", timeout=600, **how):
     output, errors = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace")
     tally.check(done.returncode == 0, f"{shlex.join(map(str, argv))}: status {done.returncode}\n{output[-4000:]}{errors[-4000:]}")
     return output
+
+
+def spawn(*argv, **how):
+    """Starts a process that cannot outlive the test."""
+    return SPAWNER.submit(subprocess.Popen, ["setpriv", "--pdeathsig", "KILL", *argv], stdin=subprocess.DEVNULL, **how).result()
 
 
 def isolate():
@@ -50,7 +57,7 @@ class Node:
         self.process = self.connection = None
         self.ssh = ["ssh", "-F", "none", "-i", BUILT / "key", "-S", self.directory / "ssh", "-o", "BatchMode=yes", "-o", "LogLevel=error",
                     "-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null", "-o", "KexAlgorithms=curve25519-sha256",
-                    "-o", "ConnectTimeout=30", f"root@{self.address}"]
+                    "-c", "aes128-gcm@openssh.com", "-o", "ConnectTimeout=30", f"root@{self.address}"]
         run("qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", BUILT / "disk", self.directory / "disk")
         run("ip", "-batch", "-", stdin=f"tuntap add tap{number} mode tap\nlink set tap{number} master lan up\n".encode())
 
@@ -59,21 +66,20 @@ class Node:
         kernel = (f"root=/dev/nvme0n1 rw console=ttyS0 quiet mitigations=off audit=0 nowatchdog apparmor=0 init_on_alloc=0 tsc=reliable "
                   f"cryptomgr.notests systemd.default_timeout_start_sec=600 systemd.hostname={self.name} node_address={self.address}")
         with open(self.directory / "console", "ab") as console:
-            self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", "qemu-system-x86_64", "-nodefaults", "-display", "none", "-serial", "stdio",
-                 "-accel", f"tcg,thread={'single' if self.cpus == 1 else 'multi'}", "-cpu", "Westmere", "-smp", str(self.cpus),
-                 "-m", str(self.memory_mb), "-kernel", BUILT / "kernel", "-append", kernel,
-                 "-drive", f"file={self.directory}/disk,if=none,id=disk,cache=unsafe", "-device", "nvme,drive=disk,serial=1",
-                 "-netdev", f"tap,id=lan,ifname=tap{self.number},script=no,downscript=no",
-                 "-device", f"virtio-net-pci,netdev=lan,romfile=,mac=52:54:00:00:00:{self.number:02x}"],
-                stdin=subprocess.DEVNULL, stdout=console, stderr=console)
+            self.process = spawn(
+                "qemu-system-x86_64", "-nodefaults", "-display", "none", "-serial", "stdio",
+                "-accel", f"tcg,thread={'single' if self.cpus == 1 else 'multi'}", "-cpu", "Westmere", "-smp", str(self.cpus),
+                "-m", str(self.memory_mb), "-kernel", BUILT / "kernel", "-append", kernel,
+                "-drive", f"file={self.directory}/disk,if=none,id=disk,cache=unsafe", "-device", "nvme,drive=disk,serial=1",
+                "-netdev", f"tap,id=lan,ifname=tap{self.number},script=no,downscript=no",
+                "-device", f"virtio-net-pci,netdev=lan,romfile=,mac=52:54:00:00:00:{self.number:02x}", stdout=console, stderr=console)
 
     def wait(self):
         """Waits for the boot, and keeps one connection open for all commands."""
         def connected():
             tally.check(self.process.poll() is None, (self.directory / "console").read_text(errors="replace")[-2000:])
             if self.connection is None or self.connection.poll() is not None:
-                self.connection = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *self.ssh, "-M", "-N"], stderr=subprocess.DEVNULL)
+                self.connection = spawn(*self.ssh, "-M", "-N", stderr=subprocess.DEVNULL)
             return (self.directory / "ssh").exists()
 
         tally.wait_for(f"the boot of {self.name}", connected, 600, 1)
@@ -92,6 +98,13 @@ class Node:
 
     def load_image(self, archive):
         self.run("ctr -n k8s.io images import -", (BUILT / archive).read_bytes())
+
+    def copy_disk_to(self, *others):
+        """Saves the other machines the slow import of images. It powers this one off."""
+        self.run("systemctl stop containerd && sync")
+        self.power_off()
+        for other in others:
+            shutil.copy(self.directory / "disk", other.directory)
 
     def power_off(self):
         for process in (self.connection, self.process):
