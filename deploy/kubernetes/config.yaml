@@ -11,6 +11,8 @@ data:
   ETCD_INITIAL_CLUSTER_STATE: new
   # Writes fail once the database reaches this size. Each volume must hold twice this size plus the WAL (statefulset.yaml).
   ETCD_QUOTA_BACKEND_BYTES: "2147483648"
+  # How much history to keep. Set it unless your clients compact the history, as Kubernetes does.
+  # ETCD_AUTO_COMPACTION_RETENTION: 1h
   ETCD_LOG_LEVEL: info
 ---
 # The cluster id and the member ids are derived from this token, so members of different clusters reject each other. It is used only

@@ -24,3 +24,15 @@ spec:
     - {name: client, port: 2379, targetPort: client}
     - {name: peer, port: 2380, targetPort: peer}
     - {name: metrics, port: 2381, targetPort: metrics}
+---
+# Resolves while some member is ready and not terminating. The members' preStop hook looks it up.
+apiVersion: v1
+kind: Service
+metadata:
+  name: kedge-ready
+  labels: {app.kubernetes.io/name: kedge}
+spec:
+  clusterIP: None
+  selector: {app.kubernetes.io/name: kedge, app.kubernetes.io/component: member}
+  ports:
+    - {name: client, port: 2379, targetPort: client}

@@ -11,7 +11,8 @@ spec:
   replicas: 3
   # OrderedReady would deadlock: the first member is not ready until the second has started.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  # Without the partition, a pod that you delete during an update comes back with the old template, and so without the fix.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   minReadySeconds: 5
   # Keep the volumes when the StatefulSet is deleted or scaled down.
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
@@ -27,8 +28,8 @@ spec:
       # The variables that Kubernetes injects for a Service named kedge (KEDGE_PORT=tcp://...) would look like kedge's flags.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # On SIGTERM a leader transfers leadership, which takes well under a second. The rest is a margin for slow disks.
-      terminationGracePeriodSeconds: 30
+      # How long the preStop hook may keep a deleted pod running while the quorum needs it. Otherwise it stops within seconds.
+      terminationGracePeriodSeconds: 86400
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -75,6 +76,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - {name: CLUSTER_ENDPOINT, value: "http://kedge:2379"}
+            - {name: READY_DOMAIN, value: "kedge-ready.$(POD_NAMESPACE).svc"}
           envFrom:
             - configMapRef: {name: kedge}
             - secretRef: {name: kedge}
@@ -82,18 +85,43 @@ spec:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
             - {name: metrics, containerPort: 2381}
+          # The StatefulSet controller ignores the disruption budget, and deletes a pod even while another member is down.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - /bin/sh
+                  - -c
+                  - |
+                    #!/bin/sh
+                    # The preStop hook of a member: keeps it running while the quorum needs it.
+                    #
+                    # READY_DOMAIN resolves while some member is ready and not terminating. If none is, the quorum is already lost or the whole cluster
+                    # is being stopped. The hook also ends if it gets no verdict, so that a wrong certificate cannot block its own repair.
+                    misses=0
+                    while [ $misses -lt 5 ]; do
+                        verdict=$(ETCDCTL_ENDPOINTS=$CLUSTER_ENDPOINT kedgectl status --safe-to-stop "$POD_NAME") && break
+                        misses=$((misses + 1))
+                        case $verdict in
+                        *"needs 1 of 1 "*) break ;;
+                        *"is not safe to stop"*) getent hosts "$READY_DOMAIN" && misses=0 ;;
+                        esac
+                        sleep 2
+                    done
           # The probes use the metrics port, which can stay on plain HTTP when the client port uses TLS.
           # The startup probe allows time to load a large database. It uses /livez because a member that is waiting for its peers
-          # is not ready, and restarting it would not help.
+          # is not ready, and restarting it would not help. A member that fails a probe does not wait for the quorum.
           startupProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 5
             failureThreshold: 120
+            terminationGracePeriodSeconds: 30
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30
           # A member is ready while it can reach a quorum. Otherwise the Service routes clients to other members.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}

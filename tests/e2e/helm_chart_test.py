@@ -34,7 +34,9 @@ REFUSED = {
     "tls.existing.memberSecret=m": "must be set together",
     "restore.id=1": "needs a backup.destination",
     "restore.from=s3://b/p": "need restore.id",
-    "stopped=true": "only an install can create a cluster",
+    "image.digest=latest": "digest",
+    "affinity.node.a=b": "node",
+    "commonLabels.app\\.kubernetes\\.io/name=other": "name",
     "monitoring.alerts.enabled=true": "needs monitoring.serviceMonitor",
 }
 

@@ -1,6 +1,6 @@
 # docs/guides/helm.md explains the procedures. values.schema.json rejects unknown and invalid values.
 
-# The number of members: 1, 3, 5 or 7. New members join as learners. Remove members before you lower it.
+# The number of members: 1, 3, 5 or 7. New members join as learners. Lowering it removes the last members.
 replicas: 3
 # true stops all members and keeps their volumes. A restore starts with this step.
 stopped: false
@@ -10,6 +10,8 @@ bootstrap: true
 clusterName: ""
 # The prefix of all object names. The default is the release name, followed by -kedge unless it contains kedge.
 fullnameOverride: ""
+# Labels for all objects and pods, except the members' volume claims.
+commonLabels: {}
 clusterDomain: cluster.local
 # Listen on [::] instead of 0.0.0.0.
 ipv6: false
@@ -19,14 +21,21 @@ image:
   repository: kedge
   # The default is the chart's appVersion.
   tag: ""
+  # sha256:..., to pin the image. It takes precedence over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
 # More flags from `kedge --help`, without the dashes. A change restarts the members one at a time.
 flags:
   quota-backend-bytes: 2147483648
-# More environment variables for the members, in the form of a container's `env`.
+  # How much history to keep. Set it unless your clients compact the history, as Kubernetes does.
+  # auto-compaction-retention: 1h
+# More environment variables for the members and the chart's Jobs, in the form of a container's `env`.
 env: []
+# More volumes for the members, in the form of a pod's `volumes` and a container's `volumeMounts`.
+extraVolumes: []
+extraVolumeMounts: []
 
 # Whether a member that lost its volume replaces itself. With false, it waits for `kedgectl member replace`.
 replaceLostMembers: true
@@ -94,6 +103,14 @@ service:
 serviceAccount:
   annotations: {}
 
+# Overrides for each probe's periodSeconds, timeoutSeconds and failureThreshold.
+probes:
+  startup: {}
+  liveness: {}
+  readiness: {}
+# How long a deleted pod keeps running while the quorum needs it. Otherwise it stops within seconds.
+terminationGracePeriodSeconds: 86400
+
 disruptionBudget:
   enabled: true
 
@@ -126,6 +143,10 @@ resources:
   limits: {memory: 2Gi}
 # required: each member needs its own node. preferred: members may share one, as in a trial.
 antiAffinity: required
+# The members' affinity. A podAntiAffinity here replaces antiAffinity. The nodeAffinity also applies to the chart's Jobs.
+affinity: {}
+# The default spreads the members across zones where it can. A constraint without a labelSelector selects the members.
+topologySpreadConstraints: []
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""

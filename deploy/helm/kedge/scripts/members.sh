@@ -1,58 +1,147 @@
 #!/bin/sh
-# Compares the cluster's membership with MEMBERS, the release's comma-separated NAME=PEER_URL pairs.
+# Brings the cluster's membership in line with MEMBERS, the release's comma-separated NAME=PEER_URL pairs.
 #
-#   check   fails if the cluster has other members; with SHRINKING set, also if that cannot be ruled out
+#   check   runs before a change: refuses it if it is unsafe, and removes the members that it drops
 #   grow    adds each missing member as a learner, and promotes it when it has caught up
 #   wait    waits until every member is a healthy voter
+#
+# check compares with the installed release at run time, because Argo CD renders the chart without access to the cluster.
+# INSTALLED is that release's MEMBERS. templates/_helpers.tpl explains the other variables.
 set -eu
+: "${INSTALLED=$MEMBERS}"
 wanted=$(echo "$MEMBERS" | tr , ' ')
+surplus=$(echo "$INSTALLED" | tr , '\n' | tail -n "+$(($(echo "$wanted" | wc -w) + 1))")
 
-refuse_others() {
-    others=$list
-    for known in $wanted; do
-        others=$(echo "$others" | grep -vF ", ${known#*=}," || true)
-    done
-    [ -n "$others" ] || return 0
-    echo "The cluster has members that this release would not run:"
-    echo "$others"
-    echo "Raise replicas, or first remove each of them with: kedgectl member remove ID"
+refuse() {
+    printf '%s\n' "$@"
     exit 1
 }
 
 read_list() {
     until list=$(kedgectl member list); do sleep 1; done
-    refuse_others
+}
+
+# The functions below take NAME=PEER_URL pairs.
+id_of() {
+    echo "$list" | grep -F ", ${1#*=}," | cut -d , -f 1 | grep .
 }
 
 is_voter() {
     echo "$list" | grep -F ", ${1#*=}," | grep -q ', false$'
 }
 
-case $1 in
-check)
-    if list=$(kedgectl member list); then
-        refuse_others
-    elif [ -n "${SHRINKING-}" ]; then
-        echo "The cluster does not respond, so its members are unknown. Keep replicas as it is until the cluster is back."
-        exit 1
-    else
-        echo "The cluster does not respond. The upgrade continues, because it may be the fix."
+# A linearizable member list, unlike `endpoint health`, also succeeds during an alarm, which an upgrade may be fixing.
+is_healthy() {
+    url=${1#*=}
+    ETCDCTL_ENDPOINTS=${url%:*}:2379 kedgectl member list >/dev/null
+}
+
+refuse_members_except() {
+    others=$list
+    for known; do
+        others=$(echo "$others" | grep -vF ", ${known#*=}," || true)
+    done
+    [ -z "$others" ] || refuse "The cluster has members that this release would not run:" "$others" \
+        "Raise replicas, or first remove each of them with: kedgectl member remove ID"
+}
+
+has_pods() {
+    getent hosts "$PEER_DOMAIN" >/dev/null
+}
+
+check_certificates() {
+    [ -n "${CA_SHA256-}" ] && [ -s "$ETCDCTL_CACERT" ] && has_pods || return 0
+    [ "$(sha256sum <"$ETCDCTL_CACERT")" = "$CA_SHA256  -" ] || refuse "This change would replace the CA of a running cluster." \
+        "Without access to the cluster, as in Argo CD, tls.source=helm renders a new CA every time. Use certManager or existing there." \
+        "To replace the CA on purpose, first set stopped=true."
+}
+
+# Prints the ID of the next member to remove. One that is down goes first, so that no step lowers the share of healthy voters.
+next_to_remove() {
+    chosen=
+    for member in $surplus; do
+        id=$(id_of "$member") || continue
+        chosen=$id
+        is_healthy "$member" || break
+    done
+    [ -n "$chosen" ] && echo "$chosen"
+}
+
+# The attempts are limited, so that this Job does not remove members long after its upgrade has failed.
+shrink() {
+    failures=0
+    while leaving=$(next_to_remove); do
+        for member in $wanted; do
+            if ! is_voter "$member" || ! is_healthy "$member"; then
+                refuse "${member%%=*} would remain, but is not a healthy voter. Repair it before you lower replicas."
+            fi
+        done
+        # The Service may still route to a member that was just removed.
+        kedgectl member remove "$leaving" || failures=$((failures + 1))
+        until sleep 1 && list=$(kedgectl member list); do
+            failures=$((failures + 1))
+            [ $failures -lt 20 ] || break
+        done
+        [ $failures -lt 20 ] || refuse "The member $leaving could not be removed. See kedgectl status, and try again."
+    done
+}
+
+# The StatefulSet controller deletes the last pod without looking at the others, and goes on only when that pod is ready.
+check_restart() {
+    last=${wanted##* }
+    [ "$last" != "$wanted" ] && is_voter "$last" || return 0
+    kedgectl status --wait --wait-timeout 15s --safe-to-stop "$(id_of "$last")" ||
+        refuse "Restarting ${last%%=*} would cost the quorum. Repair the other members first." \
+            "If this change is the repair, see \"Upgrades and restarts\" in the chart's guide."
+}
+
+check() {
+    if [ -n "${RESTORE_ATTEMPT-}" ] && [ "$RESTORE_ATTEMPT" != "${FINISHED-}" ]; then
+        if [ "$RESTORE_ATTEMPT" != "${ATTEMPT-}" ] && has_pods; then
+            refuse "A restore needs a stopped cluster. Set stopped=true, wait until the pods are gone, and try again."
+        fi
+        return
     fi
-    ;;
-grow)
+    [ "${INSTALLED%%,*}" = "${MEMBERS%%,*}" ] || refuse "Turning TLS on or off changes the peer URLs, which only a restore can do."
+    check_certificates
+    # The Service may still route to a member that has just failed.
+    if list=$(kedgectl member list || kedgectl member list || kedgectl member list); then
+        # shellcheck disable=SC2086 # one argument per member
+        refuse_members_except $wanted $surplus
+        shrink
+        check_restart
+    elif [ -n "$surplus" ]; then
+        refuse "The cluster does not respond, so no member can be removed. Keep replicas as it is until the cluster is back."
+    else
+        echo "The cluster does not respond. The change continues, because it may create or repair the cluster."
+    fi
+}
+
+grow() {
     for member in $wanted; do
+        while read_list && ! id_of "$member" >/dev/null; do
+            kedgectl member add "${member%%=*}" --learner --peer-urls "${member#*=}" || sleep 1
+        done
         while read_list && ! is_voter "$member"; do
+            if ! id_of "$member" >/dev/null; then
+                echo "${member%%=*} was removed, so the scale-up is canceled."
+                return
+            fi
             kedgectl member add "${member%%=*}" --auto-promote --peer-urls "${member#*=}" || sleep 1
         done
     done
-    ;;
-wait)
+}
+
+wait_for_members() {
     for member in $wanted; do
         echo "Waiting for ${member%%=*}."
-        while read_list && ! is_voter "$member"; do sleep 1; done
-        url=${member#*=}
-        # A linearizable member list, unlike `endpoint health`, also succeeds during an alarm, which an upgrade may be fixing.
-        until ETCDCTL_ENDPOINTS=${url%:*}:2379 kedgectl member list >/dev/null; do sleep 1; done
+        # shellcheck disable=SC2086 # one argument per member
+        until read_list && refuse_members_except $wanted && is_voter "$member" && is_healthy "$member"; do sleep 1; done
     done
-    ;;
+}
+
+case $1 in
+check) check ;;
+grow) grow ;;
+wait) wait_for_members ;;
 esac

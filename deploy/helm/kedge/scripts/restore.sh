@@ -2,13 +2,14 @@
 # The init container of a member. The arguments are those of `kedgeutl snapshot restore` that choose the backup.
 #
 # Only the first member restores, as a cluster of one. The others join it as learners, so they cannot get different data.
-# RESTORE_TOKEN (ID-REVISION) is set only until Helm has seen the restore finish. A volume that is lost later is therefore
-# filled by the cluster, and never from the backup.
+# RESTORE_TOKEN is ID-REVISION. FINISHED equals ATTEMPT once every member has joined (templates/bootstrap.yaml). A volume that is
+# lost later is therefore filled by the cluster, and never from the backup.
 set -eu
 umask 077
 cd "$VOLUME"
 : "${RESTORE_TOKEN=}"
-if [ "${RESTORE_TOKEN%-*}" != "$RESTORE_ID" ] || [ "$(cat data/restored-as 2>/dev/null)" = "$RESTORE_TOKEN" ]; then
+if [ "${RESTORE_TOKEN%-*}" != "$RESTORE_ID" ] || [ "${FINISHED-none}" = "${ATTEMPT-}" ] ||
+    [ "$(cat data/restored-as 2>/dev/null)" = "$RESTORE_TOKEN" ]; then
     echo "No restore is pending."
     exit 0
 fi

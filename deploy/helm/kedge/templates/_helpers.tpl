@@ -19,13 +19,13 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | replace "+" "_" | quote }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 
-{{/* An object's name, namespace and labels. The argument is (list ROOT NAME_SUFFIX). */}}
+{{/* An object's name, namespace and labels. The argument is (list ROOT NAME_SUFFIX), or (list ROOT NAME_SUFFIX MORE_LABELS). */}}
 {{- define "kedge.metadata" -}}
 {{- $ := first . -}}
-name: {{ include "kedge.name" $ }}{{ last . }}
+name: {{ include "kedge.name" $ }}{{ index . 1 }}
 namespace: {{ $.Release.Namespace | quote }}
 labels:
-  {{- include "kedge.labels" $ | nindent 2 }}
+  {{- merge (include "kedge.labels" $ | fromYaml) (slice . 2 | first | default dict) ($.Values.commonLabels | default dict) | toYaml | nindent 2 }}
 {{- end -}}
 
 {{/* A value as text. Helm reads numbers as floats, and would print large ones with an exponent. */}}
@@ -79,6 +79,30 @@ labels:
 {{- if and $id (not .Values.stopped) (not (hasKey $earlier $id)) }}true{{ end -}}
 {{- end -}}
 
+{{/* The last bootstrap or restore that finished. It is empty without access to the cluster. */}}
+{{- define "kedge.finished" -}}
+{{- lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-finished" (include "kedge.name" .)) | dig "data" "FINISHED" "" -}}
+{{- end -}}
+
+{{/* Identifies the bootstrap or restore that this revision starts. Without access to the cluster, only restore.id changes it. */}}
+{{- define "kedge.attempt" -}}
+{{- list (include "kedge.finished" .) (include "kedge.text" .Values.restore.id) .Release.Revision | toJson | sha256sum | trunc 16 -}}
+{{- end -}}
+
+{{/* The CA of tls.source=helm, as JSON. A new one is stored in the values, so that all templates get the same. */}}
+{{- define "kedge.ca" -}}
+{{- if not .Values.generatedCA -}}
+{{- $name := printf "%s-ca" (include "kedge.name" .) -}}
+{{- with (lookup "v1" "Secret" .Release.Namespace $name).data -}}
+{{- $_ := set $.Values "generatedCA" (dict "crt" (get . "tls.crt") "key" (get . "tls.key")) -}}
+{{- else -}}
+{{- $ca := genCA $name 7300 -}}
+{{- $_ := set .Values "generatedCA" (dict "crt" (b64enc $ca.Cert) "key" (b64enc $ca.Key) "new" true) -}}
+{{- end -}}
+{{- end -}}
+{{- toJson .Values.generatedCA -}}
+{{- end -}}
+
 {{/* A hash of the values that choose the backup to restore. */}}
 {{- define "kedge.restoreSource" -}}
 {{- omit .Values.restore "id" "identitySecret" | toJson | sha256sum | trunc 8 -}}
@@ -103,13 +127,20 @@ imagePullSecrets:
 {{- end -}}
 
 {{- define "kedge.containerSettings" -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+{{- $image := printf "%s:%s" .Values.image.repository (include "kedge.text" .Values.image.tag | default .Chart.AppVersion) -}}
+image: {{ list $image .Values.image.digest | compact | join "@" | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- end -}}
+
+{{/* A probe. The argument is (list ROOT NAME PATH DEFAULTS). */}}
+{{- define "kedge.probe" -}}
+httpGet: {path: {{ index . 2 }}, port: metrics}
+{{ merge (dict) (get ((first .).Values.probes | default dict) (index . 1) | default dict) (last .) | toYaml }}
 {{- end -}}
 
 {{/* The variables with which kedgectl reaches the cluster. The argument is (list ROOT ENDPOINT). */}}
@@ -122,13 +153,13 @@ securityContext:
 {{- end }}
 {{- end -}}
 
-{{/* The volume with a certificate. The argument is (list ROOT "member") or (list ROOT "admin"). */}}
+{{/* The volume with a certificate. The argument is (list ROOT "member" OPTIONAL) or (list ROOT "admin" OPTIONAL). */}}
 {{- define "kedge.certificateVolume" -}}
 {{- $ := first . -}}
-{{- $secret := printf "%s-%s" (include "kedge.name" $) (last .) -}}
-{{- if eq $.Values.tls.source "existing" }}{{ $secret = get $.Values.tls.existing (printf "%sSecret" (last .)) }}{{ end -}}
-- name: {{ last . }}
-  secret: {secretName: {{ quote $secret }}, defaultMode: 0440}
+{{- $secret := printf "%s-%s" (include "kedge.name" $) (index . 1) -}}
+{{- if eq $.Values.tls.source "existing" }}{{ $secret = get $.Values.tls.existing (printf "%sSecret" (index . 1)) }}{{ end -}}
+- name: {{ index . 1 }}
+  secret: {secretName: {{ quote $secret }}, defaultMode: 0440{{ if last . }}, optional: true{{ end }}}
 {{- end -}}
 
 {{- define "kedge.memberCommonName" -}}
@@ -151,15 +182,21 @@ client: {commonName: {{ $name }}-client, names: [], addresses: []}
 {{- define "kedge.membersJob" -}}
 {{- $ := first . -}}
 {{- $tls := ne $.Values.tls.source "none" -}}
-backoffLimit: {{ ternary 0 6 (eq (last .) "check") }}
+{{- $name := include "kedge.name" $ -}}
+{{- $check := eq (last .) "check" -}}
+backoffLimit: {{ ternary 0 6 $check }}
 template:
   metadata:
     labels:
       {{- include "kedge.releaseLabels" $ | nindent 6 }}
       app.kubernetes.io/component: membership
+      {{- with $.Values.commonLabels }}{{ toYaml . | nindent 6 }}{{ end }}
   spec:
     restartPolicy: Never
     {{- include "kedge.podSettings" $ | nindent 4 }}
+    {{- with ($.Values.affinity).nodeAffinity }}
+    affinity: {nodeAffinity: {{ toJson . }}}
+    {{- end }}
     containers:
       - name: {{ last . }}
         {{- include "kedge.containerSettings" $ | nindent 8 }}
@@ -172,10 +209,26 @@ template:
           - {{ last . }}
         env:
           - {name: MEMBERS, value: {{ include "kedge.members" $ | quote }}}
-          {{- if lt (int $.Values.replicas) (get (include "kedge.installed" $ | fromJson) "replicas" | int) }}
-          - {name: SHRINKING, value: "true"}
+          {{- if $check }}
+          # It resolves while any member has a pod.
+          - {name: PEER_DOMAIN, value: {{ include "kedge.peerDomain" $ }}}
+          # The check runs before the change is applied, so the ConfigMaps still describe the installed release.
+          - name: INSTALLED
+            valueFrom: {configMapKeyRef: {name: {{ $name }}, key: ETCD_INITIAL_CLUSTER, optional: true}}
+          {{- if and (include "kedge.restoring" $) (not (include "kedge.installed" $ | fromJson)) }}
+          # This restore is new unless it is the one that was last started or finished.
+          - {name: RESTORE_ATTEMPT, value: {{ include "kedge.attempt" $ | quote }}}
+          - name: ATTEMPT
+            valueFrom: {configMapKeyRef: {name: {{ $name }}-bootstrap, key: ATTEMPT, optional: true}}
+          - name: FINISHED
+            valueFrom: {configMapKeyRef: {name: {{ $name }}-finished, key: FINISHED, optional: true}}
+          {{- end }}
+          {{- if eq $.Values.tls.source "helm" }}
+          - {name: CA_SHA256, value: {{ (include "kedge.ca" $ | fromJson).crt | b64dec | sha256sum | quote }}}
+          {{- end }}
           {{- end }}
           {{- include "kedge.clientEnv" (list $ (include "kedge.endpoint" $)) | nindent 10 }}
+          {{- with $.Values.env }}{{ toYaml . | nindent 10 }}{{ end }}
         resources:
           requests: {cpu: 10m, memory: 32Mi}
           limits: {memory: 128Mi}
@@ -183,6 +236,7 @@ template:
         volumeMounts:
           - {name: admin, mountPath: /etc/kedge/admin, readOnly: true}
     volumes:
-      {{- include "kedge.certificateVolume" (list $ "admin") | nindent 6 }}
+      {{- /* The check also runs before a change that creates the Secret. */}}
+      {{- include "kedge.certificateVolume" (list $ "admin" $check) | nindent 6 }}
     {{- end }}
 {{- end -}}

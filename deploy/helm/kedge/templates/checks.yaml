@@ -8,6 +8,10 @@
 {{- fail (printf "the name %s must start with a letter and have at most 40 letters, digits and dashes: set fullnameOverride" $name) }}
 {{- end }}
 
+{{- if and (not (kindIs "string" .Values.image.tag)) (contains "." (toJson .Values.image.tag)) }}
+{{- fail "put image.tag in quotes: YAML reads a tag such as 1.10 as the number 1.1" }}
+{{- end }}
+
 {{- range $key, $value := .Values.tls.existing }}
 {{- if ne (eq $.Values.tls.source "existing") (ne $value "") }}
 {{- fail (printf "tls.existing.%s and tls.source=existing must be set together" $key) }}
@@ -15,6 +19,12 @@
 {{- end }}
 {{- if and .Values.tls.certManager.issuerRef (ne .Values.tls.source "certManager") }}
 {{- fail "tls.certManager.issuerRef needs tls.source=certManager" }}
+{{- end }}
+{{- if and (eq .Values.tls.source "certManager") (not .Values.tls.certManager.issuerRef) }}
+{{- $ca := lookup "v1" "Secret" .Release.Namespace (printf "%s-ca" $name) }}
+{{- if eq (dig "metadata" "annotations" "helm.sh/resource-policy" "" $ca) "keep" }}
+{{- fail (printf "cert-manager cannot create a new CA while the Secret %s-ca has the chart's: stop the cluster, and delete that Secret" $name) }}
+{{- end }}
 {{- end }}
 
 {{- if and (eq $backup.destination "bucket") (not $backup.bucket.url) }}
@@ -57,7 +67,7 @@
 {{- fail "the restore values have changed, but restore.id has not: choose a new restore.id to restore again" }}
 {{- end }}
 {{- if and (not $restoring) (lt (int .Values.replicas) (int $installed.replicas)) (or .Values.stopped (not $running)) }}
-{{- fail "replicas cannot be lowered while the cluster is stopped, except in a restore: start it and remove the members first" }}
+{{- fail "replicas cannot be lowered while the cluster is stopped, except in a restore: start it first" }}
 {{- end }}
 {{- if and (not $restoring) (ne (eq $installed.tls "none") (eq .Values.tls.source "none")) }}
 {{- fail "turning TLS on or off changes the members' peer URLs, which only a restore can do" }}
@@ -69,15 +79,13 @@
 {{- fail "Kubernetes cannot change a StatefulSet's storage: keep these values, and resize each PersistentVolumeClaim instead" }}
 {{- end }}
 {{- else if .Release.IsInstall }}
-{{- if and .Values.stopped .Values.bootstrap }}
-{{- fail "only an install can create a cluster, and a stopped one would not: unset stopped, or set bootstrap=false" }}
-{{- end }}
-{{- if and $restoring (not .Values.bootstrap) }}
-{{- fail "bootstrap=false reuses the data on the volumes, but restore.id would replace it: unset one of them" }}
-{{- end }}
 {{- range $i := until 7 }}
 {{- $claim := printf "data-%s-%d" $name $i }}
-{{- if and $.Values.bootstrap (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim) }}
+{{- $exists := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
+{{- if and $exists $restoring (not $.Values.bootstrap) }}
+{{- fail "bootstrap=false reuses the data on the volumes, but restore.id would replace it: unset one of them" }}
+{{- end }}
+{{- if and $exists $.Values.bootstrap }}
 {{- fail (printf "the volume %s of an earlier release exists: set bootstrap=false to reuse the volumes, or delete them" $claim) }}
 {{- end }}
 {{- end }}

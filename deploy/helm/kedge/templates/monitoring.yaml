@@ -4,8 +4,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  {{- include "kedge.metadata" (list . "") | nindent 2 }}
-    {{- with $monitoring.serviceMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+  {{- include "kedge.metadata" (list . "" $monitoring.serviceMonitor.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -24,8 +23,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  {{- include "kedge.metadata" (list . "") | nindent 2 }}
-    {{- with $monitoring.alerts.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+  {{- include "kedge.metadata" (list . "" $monitoring.alerts.labels) | nindent 2 }}
 spec:
   groups:
     {{- range (.Files.Get "files/alerts.yaml" | fromYaml).groups | required "files/alerts.yaml is missing: copy the chart with cp -RL" }}
@@ -45,8 +43,7 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "kedge.metadata" (list . "-dashboard") | nindent 2 }}
-    {{- with $monitoring.dashboard.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+  {{- include "kedge.metadata" (list . "-dashboard" $monitoring.dashboard.labels) | nindent 2 }}
 data:
   kedge.json: {{ .Files.Get "files/dashboard.json" | required "files/dashboard.json is missing: copy the chart with cp -RL" | toJson }}
 {{- end }}

@@ -29,3 +29,15 @@ spec:
     - {name: client, port: 2379, targetPort: client}
     - {name: peer, port: 2380, targetPort: peer}
     - {name: metrics, port: 2381, targetPort: metrics}
+---
+# Resolves while some member is ready and not terminating. The members' preStop hook looks it up.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "kedge.metadata" (list . "-ready") | nindent 2 }}
+spec:
+  clusterIP: None
+  selector:
+    {{- include "kedge.memberLabels" . | nindent 4 }}
+  ports:
+    - {name: client, port: 2379, targetPort: client}

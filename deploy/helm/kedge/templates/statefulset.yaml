@@ -21,7 +21,8 @@ spec:
   replicas: {{ ternary 0 .Values.replicas .Values.stopped }}
   # OrderedReady would deadlock: the first member is not ready until the second has started.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  # Without the partition, a pod that you delete during an update comes back with the old template, and so without the fix.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   minReadySeconds: 5
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
@@ -31,16 +32,21 @@ spec:
     metadata:
       labels:
         {{- include "kedge.memberLabels" . | nindent 8 }}
-        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- with merge (dict) .Values.podLabels (.Values.commonLabels | default dict) }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
         kubectl.kubernetes.io/default-container: kedge
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       serviceAccountName: {{ $name }}
       {{- include "kedge.podSettings" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 86400 | int }}
+      {{- $members := dict "matchLabels" (include "kedge.memberLabels" . | fromYaml) }}
+      {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $members }}
+      {{- $affinity := .Values.affinity | default dict }}
       affinity:
+        {{- with $affinity }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- if not (hasKey $affinity "podAntiAffinity") }}
         podAntiAffinity:
-          {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "kedge.memberLabels" . | fromYaml)) }}
           {{- if eq .Values.antiAffinity "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
             - {{ toJson $term }}
@@ -48,11 +54,12 @@ spec:
           preferredDuringSchedulingIgnoredDuringExecution:
             - {weight: 100, podAffinityTerm: {{ toJson $term }}}
           {{- end }}
+        {{- end }}
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: topology.kubernetes.io/zone
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector: {{ toJson $term.labelSelector }}
+        {{- $zones := dict "maxSkew" 1 "topologyKey" "topology.kubernetes.io/zone" "whenUnsatisfiable" "ScheduleAnyway" }}
+        {{- range .Values.topologySpreadConstraints | default (list $zones) }}
+        - {{ set (deepCopy .) "labelSelector" (.labelSelector | default $members) | toJson }}
+        {{- end }}
       {{- if $restoreID }}
       initContainers:
         - name: restore
@@ -93,6 +100,7 @@ spec:
             {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
           envFrom:
             - configMapRef: {name: {{ $name }}-bootstrap, optional: true}
+            - configMapRef: {name: {{ $name }}-finished, optional: true}
             {{- with $backup.bucket.credentialsSecret }}
             - secretRef: {name: {{ quote . }}}
             {{- end }}
@@ -108,11 +116,17 @@ spec:
             {{- if $restore.identitySecret }}
             - {name: identity, mountPath: /etc/kedge/identity, readOnly: true}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       {{- end }}
       containers:
         - name: kedge
           {{- include "kedge.containerSettings" . | nindent 10 }}
-          command: [kedge]
+          command:
+            - /bin/sh
+            - -c
+            # The permission to bootstrap ends when the ConfigMap {{ $name }}-finished changes.
+            - '[ "$FINISHED" = "$FINISHED_BEFORE" ] || export ETCD_INITIAL_CLUSTER_STATE=existing; exec kedge "$@"'
+            - kedge
           args:
             - --name=$(POD_NAME)
             - {{ printf "--cluster-name=%s" (.Values.clusterName | default (include "kedge.job" . | trunc 63)) | quote }}
@@ -152,11 +166,14 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: CLUSTER_ENDPOINT, value: {{ include "kedge.endpoint" . | quote }}}
+            - {name: READY_DOMAIN, value: {{ $name }}-ready.{{ .Release.Namespace }}.svc}
             {{- include "kedge.clientEnv" (list . $clientURL) | nindent 12 }}
             {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
           envFrom:
             - configMapRef: {name: {{ $name }}}
             - configMapRef: {name: {{ $name }}-bootstrap, optional: true}
+            - configMapRef: {name: {{ $name }}-finished, optional: true}
             {{- with $backup.bucket.credentialsSecret }}
             - secretRef: {name: {{ quote . }}}
             {{- end }}
@@ -164,21 +181,24 @@ spec:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
             - {name: metrics, containerPort: 2381}
-          # The startup probe allows time for a repair or a large database.
+          # The StatefulSet controller ignores the disruption budget, and deletes a pod even while another member is down.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - /bin/sh
+                  - -c
+                  - |
+                    {{- .Files.Get "scripts/pre-stop.sh" | trim | nindent 20 }}
+          # The startup probe allows time for a repair or a large database. A member that fails a probe does not wait for the quorum.
           startupProbe:
-            httpGet: {path: /livez, port: metrics}
-            periodSeconds: 5
-            failureThreshold: 120
+            {{- include "kedge.probe" (list . "startup" "/livez" (dict "periodSeconds" 5 "failureThreshold" 120)) | nindent 12 }}
+            terminationGracePeriodSeconds: 30
           livenessProbe:
-            httpGet: {path: /livez, port: metrics}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
+            {{- include "kedge.probe" (list . "liveness" "/livez" (dict "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 6)) | nindent 12 }}
+            terminationGracePeriodSeconds: 30
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
-            periodSeconds: 5
-            timeoutSeconds: 5
-            failureThreshold: 2
+            {{- include "kedge.probe" (list . "readiness" "/readyz" (dict "periodSeconds" 5 "timeoutSeconds" 5 "failureThreshold" 2)) | nindent 12 }}
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kedge}
@@ -189,10 +209,11 @@ spec:
             {{- if eq $backup.destination "volume" }}
             - {name: backup, mountPath: /backup}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         {{- if $tls }}
-        {{- include "kedge.certificateVolume" (list . "member") | nindent 8 }}
-        {{- include "kedge.certificateVolume" (list . "admin") | nindent 8 }}
+        {{- include "kedge.certificateVolume" (list . "member" false) | nindent 8 }}
+        {{- include "kedge.certificateVolume" (list . "admin" false) | nindent 8 }}
         {{- end }}
         {{- if eq $backup.destination "volume" }}
         - name: backup
@@ -203,6 +224,7 @@ spec:
         - name: identity
           secret: {secretName: {{ quote $restore.identitySecret }}, defaultMode: 0440, optional: true}
         {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

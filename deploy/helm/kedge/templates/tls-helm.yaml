@@ -3,20 +3,22 @@
 {{- $name := include "kedge.name" . }}
 {{- $days := int .Values.tls.days }}
 {{- $now := now | unixEpoch | int64 }}
-{{- $ca := dict }}
-{{- with (lookup "v1" "Secret" .Release.Namespace (printf "%s-ca" $name)).data }}
-{{- $ca = buildCustomCert (get . "tls.crt") (get . "tls.key") }}
-{{- else }}
+{{- $pem := include "kedge.ca" . | fromJson }}
+{{- $ca := buildCustomCert $pem.crt $pem.key }}
+{{- if $pem.new }}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- if and (dig "spec" "replicas" 0 $set) (not .Values.stopped) (eq (get (include "kedge.installed" . | fromJson) "tls") "helm") }}
 {{- fail (printf "the Secret %s-ca is missing: put it back, or upgrade with stopped=true to create a new CA" $name) }}
 {{- end }}
-{{- $ca = genCA (printf "%s-ca" $name) 7300 }}
+# WARNING: this CA is new. `helm template` and Argo CD create another one every time. Use tls.source=certManager or existing there.
 {{- end }}
 apiVersion: v1
 kind: Secret
 metadata:
   {{- include "kedge.metadata" (list . "-ca") | nindent 2 }}
+  annotations:
+    # The volumes outlive the release, and clients keep their certificates.
+    helm.sh/resource-policy: keep
 type: kubernetes.io/tls
 data:
   tls.crt: {{ b64enc $ca.Cert }}
