@@ -2,6 +2,8 @@
 # Only in make prove: it needs Helm and runs no kedge program, so CI runs it once, as a suite of its own.
 """The Helm chart without a cluster: helm lint, the values that it refuses, and what its main variants render."""
 
+import base64
+import hashlib
 import json
 import os
 import re
@@ -35,10 +37,21 @@ REFUSED = {
     "restore.id=1": "needs a backup.destination",
     "restore.from=s3://b/p": "need restore.id",
     "image.digest=latest": "digest",
+    "probes.liveness.period=5": "period",
     "affinity.node.a=b": "node",
     "commonLabels.app\\.kubernetes\\.io/name=other": "name",
     "monitoring.alerts.enabled=true": "needs monitoring.serviceMonitor",
 }
+
+
+
+class StrictLoader(yaml.SafeLoader):
+    """Refuses a repeated key, as Kustomize does."""
+
+    def construct_mapping(self, node, deep=False):
+        keys = [key.value for key, _ in node.value]
+        check(len(keys) == len(set(keys)), f"a key is repeated: {keys}")
+        return super().construct_mapping(node, deep)
 
 
 def helm(*arguments):
@@ -55,9 +68,16 @@ def render(values, *flags):
     result = template(values, *flags)
     check(result.status == 0, result.errors)
     objects = {}
-    for thing in filter(None, yaml.safe_load_all(result.out)):
+    for thing in filter(None, yaml.load_all(result.out, StrictLoader)):
+        # Flux refuses an object that appears twice, and Argo CD keeps only the last.
+        name = thing["metadata"]["name"]
+        check(name not in named(objects, thing["kind"]), f"{values}: the {thing['kind']} {name} appears twice")
         objects.setdefault(thing["kind"], []).append(thing)
     return objects
+
+
+def named(objects, kind):
+    return {thing["metadata"]["name"]: thing for thing in objects.get(kind, [])}
 
 
 def pod(objects):
@@ -88,6 +108,82 @@ def test_only_an_install_may_bootstrap():
     check_equal("an upgrade", states("replicas=5", "--is-upgrade"), {"existing"})
     check_equal("old volumes", states("bootstrap=false"), {"existing"})
     check_equal("a restore", states("restore.id=1,restore.from=s3://b/p"), {"existing"})
+
+
+def test_a_later_sync_does_not_bootstrap_again():
+    objects = render("replicas=3")
+    check_equal("a second rendering", render("replicas=3"), objects)
+    maps, member = named(objects, "ConfigMap"), pod(objects)["containers"][0]
+
+    def state(*existing):
+        env = {}
+        for source in member["envFrom"]:
+            if (name := source["configMapRef"]["name"]) in existing:
+                env |= maps[name]["data"]
+        command = [word.replace("exec kedge", "exec printenv") for word in member["command"]]
+        return programs.run(*command, "ETCD_INITIAL_CLUSTER_STATE", env=programs.environment(**env)).out.strip()
+
+    check_equal("without hooks", state("kedge"), "existing")
+    check_equal("the first sync", state("kedge", "kedge-bootstrap"), "new")
+    check_equal("a later sync", state("kedge", "kedge-bootstrap", "kedge-finished"), "existing")
+    check_equal("what deletes the record", maps["kedge-finished"]["metadata"]["annotations"]["helm.sh/hook-delete-policy"],
+                "before-hook-creation")
+
+
+def test_a_finished_restore_is_recorded():
+    first, second = (named(render(f"bootstrap=false,restore.id={n},restore.from=s3://b/p"), "ConfigMap") for n in (1, 2))
+    check_equal("the record", first["kedge-finished"]["data"]["FINISHED"], first["kedge-bootstrap"]["data"]["ATTEMPT"])
+    check(first["kedge-finished"]["data"]["FINISHED"] != second["kedge-bootstrap"]["data"]["ATTEMPT"], "a new id would not restore")
+    check("kedge-finished" not in named(render("stopped=true"), "ConfigMap"), "a stopped cluster cannot finish anything")
+
+
+def test_the_ca_is_kept_and_checked():
+    objects = render("tls.source=helm")
+    secrets = named(objects, "Secret")
+    check_equal("the policy", secrets["kedge-ca"]["metadata"]["annotations"]["helm.sh/resource-policy"], "keep")
+    ca = secrets["kedge-ca"]["data"]["tls.crt"]
+    check_equal("the CAs", {s["data"].get("ca.crt", ca) for s in secrets.values()}, {ca})
+    env = named(objects, "Job")["kedge-check"]["spec"]["template"]["spec"]["containers"][0]["env"]
+    check({"name": "CA_SHA256", "value": hashlib.sha256(base64.b64decode(ca)).hexdigest()} in env, env)
+
+
+def test_members_stop_as_in_the_plain_manifests():
+    def stopping(statefulset):
+        spec = statefulset["spec"]["template"]["spec"]
+        return (statefulset["spec"]["updateStrategy"], spec["terminationGracePeriodSeconds"],
+                [spec["containers"][0][key] for key in ("lifecycle", "startupProbe", "livenessProbe", "readinessProbe")])
+
+    # `helm upgrade --reuse-values` of an older release lacks these values.
+    newer = "commonLabels image.digest extraVolumes extraVolumeMounts affinity topologySpreadConstraints probes terminationGracePeriodSeconds"
+    objects = render(",".join(f"{name}=null" for name in newer.split()))
+    with open(os.path.join(ROOT, "deploy/kubernetes/statefulset.yaml")) as f:
+        check_equal("the settings", stopping(objects["StatefulSet"][0]), stopping(yaml.safe_load(f)))
+    check({"name": "READY_DOMAIN", "value": "kedge-ready.prod.svc"} in pod(objects)["containers"][0]["env"], pod(objects))
+    check("publishNotReadyAddresses" not in named(objects, "Service")["kedge-ready"]["spec"], objects["Service"])
+
+
+def test_scheduling_volume_label_and_image_values():
+    digest = "sha256:" + "a" * 64
+    nodes = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [{"matchExpressions": [{"key": "ssd", "operator": "Exists"}]}]}}
+    volume, mount = {"name": "audit", "emptyDir": {}}, {"name": "audit", "mountPath": "/audit"}
+    values = {"image": {"tag": 20260101, "digest": digest}, "affinity": {"nodeAffinity": nodes}, "extraVolumes": [volume],
+              "extraVolumeMounts": [mount], "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "rack"}],
+              "commonLabels": {"team": "a", "grafana_dashboard": "0"}, "podLabels": {"team": "b"}, "probes": {"liveness": {"periodSeconds": 60}}}
+    objects = render(f"{MONITORING},backup.destination=volume,restore.id=1", *(f"--set-json={k}={json.dumps(v)}" for k, v in values.items()))
+    for things in objects.values():
+        check_equal("labels", {thing["metadata"]["labels"].get("team") for thing in things}, {"a"})
+    check_equal("the dashboard's label", named(objects, "ConfigMap")["kedge-dashboard"]["metadata"]["labels"]["grafana_dashboard"], "1")
+    statefulset, spec = objects["StatefulSet"][0]["spec"], pod(objects)
+    check_equal("the pods' label", statefulset["template"]["metadata"]["labels"]["team"], "b")
+    check("team" not in json.dumps([statefulset["selector"], statefulset["volumeClaimTemplates"]]), "an immutable field has the label")
+    for other in [spec] + [job["spec"]["template"]["spec"] for job in objects["Job"]]:
+        check_equal("the image", other["containers"][0]["image"], f"kedge:20260101@{digest}")
+        check_equal("the node affinity", other["affinity"]["nodeAffinity"], nodes)
+    check("podAntiAffinity" in spec["affinity"], spec["affinity"])
+    check_equal("the spread", spec["topologySpreadConstraints"], [{"maxSkew": 1, "topologyKey": "rack", "labelSelector": statefulset["selector"]}])
+    check(volume in spec["volumes"] and all(mount in c["volumeMounts"] for c in spec["containers"] + spec["initContainers"]), spec)
+    check_equal("the probe", [spec["containers"][0]["livenessProbe"][key] for key in ("periodSeconds", "failureThreshold")], [60, 6])
+    check("in quotes" in template("replicas=3", "--set-json=image.tag=1.10").errors, "the tag 1.10 became 1.1")
 
 
 def test_cert_manager_issues_the_mounted_secrets():

@@ -146,6 +146,7 @@ class Kube:
         pod["mounts"] = {m["mountPath"]: folders[m["name"]] for m in container.get("volumeMounts", [])}
         env = self.variables(container, pod)
         argv = [self.here(expand(a, env), pod, pod["mounts"]) for a in container["command"] + container.get("args", [])]
+        env.pop("CLUSTER_ENDPOINT", None)  # Only pre_stop needs it, and no member may be ready yet.
         pod["env"] = {k: self.here(v, pod, pod["mounts"]) for k, v in env.items()}
         with open(os.path.join(self.folder, "logs", pod["name"]), "ab") as log:
             return self.run(pod, argv, pod["env"], log)
@@ -201,6 +202,13 @@ class Kube:
             while alive(pod["pid"], sign) and time.monotonic() < end:
                 sign = 0
                 time.sleep(0.02)
+
+    def pre_stop(self, name, log):
+        """Starts a member's preStop hook, and returns its process."""
+        pod = self.state["pods"][name]
+        (container,) = pod["spec"]["containers"]
+        env = {k: self.here(v, pod, pod["mounts"]) for k, v in self.variables(container, pod).items()}
+        return self.run(pod, container["lifecycle"]["preStop"]["exec"]["command"], env, log)
 
     def probe(self, pod, kind):
         (container,) = pod["spec"]["containers"]

@@ -14,8 +14,9 @@ import time
 import buckets
 import kubernetes
 import tally
+from chart import CHART
 from programs import KEDGE, KEDGECTL, KEDGEUTL, ROOT, environment, run
-from tally import check
+from tally import check, check_equal, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 DEPLOY = os.path.join(ROOT, "deploy", "kubernetes")
@@ -125,6 +126,38 @@ class Cluster:
 
     def start_members(self):
         self.scale(3).all_ready()
+
+    def program(self, name, script):
+        """Puts a shell script ahead of the image's program of that name."""
+        with open(os.path.join(self.bin, name), "w", encoding="utf-8") as f:
+            f.write(f"#!/bin/sh\n{script}\n")
+        os.chmod(f.name, 0o755)
+
+    def resolve(self, name):
+        """Makes this the only name that getent finds. The scripts' pauses become short."""
+        self.program("getent", f'[ "$2" = "{name}" ] && echo found')
+        self.program("sleep", "exec /bin/sleep 0.05")
+
+    def stop_member(self, member):
+        kube = self.kube()
+        kube.stop(f"kedge-{member}")
+        kube.save()
+        return kube
+
+    def chart_check(self, replicas, installed=3, **env):
+        """Runs the script of the chart's Job kedge-check, for a change from `installed` members to `replicas`."""
+        kube = self.kube()
+        pairs = [f"kedge-{i}=http://{kube.address(f'kedge-{i}')}:2380" for i in range(3)]
+        env = {"MEMBERS": ",".join(pairs[:replicas]), "INSTALLED": ",".join(pairs[:installed]), "PEER_DOMAIN": "peers",
+               "ETCDCTL_ENDPOINTS": ",".join(f"http://{kube.address(pod)}:2379" for pod in kube.state["pods"]),
+               "ETCDCTL_DIAL_TIMEOUT": "1s", "PATH": f"{self.bin}:/usr/bin:/bin"} | env
+        with open(os.path.join(CHART, "scripts/members.sh"), encoding="utf-8") as f:
+            script = f.read().replace("--wait-timeout 15s", "--wait-timeout 2s")
+        return run("sh", "-c", script, "members.sh", "check", env=environment(**env), timeout=120)
+
+    def check_refused(self, reason, *arguments, **env):
+        result = self.chart_check(*arguments, **env)
+        check(result.status == 1 and reason in result.out, f"expected a refusal with {reason!r}: {result}")
 
     def close(self):
         self.kube().close()
@@ -312,6 +345,56 @@ def test_a_missing_config_map_keeps_a_restore_from_starting(c):
     c.sh(f"kubectl apply -f {c.manifests}/restore/jobs.yaml")
     assert "CreateContainerConfigError" in c.sh("kubectl logs job/kedge-restore-0")
     assert c.ctl(0, "get", "after", "--print-value-only") == "restore\n"
+
+
+def test_a_deleted_pod_keeps_running_while_the_quorum_needs_it(c):
+    c.resolve("kedge-ready.default.svc")
+    kube = c.stop_member(0)
+    c.ctl(1, "status", "--wait", "--safe-to-stop", "kedge-0")
+    with open(os.path.join(c.folder, "logs", "hook"), "w", encoding="utf-8") as log:
+        hook = kube.pre_stop("kedge-2", log)
+        try:
+            wait_for("more rounds than the hook may miss", lambda: hook.poll() is not None or kube.log("hook").count("found") > 6)
+            check(hook.poll() is None, f"the hook ended while kedge-0 was down: {kube.log('hook')}")
+            c.resolve("nothing")
+            check_equal("the hook's status when no pod stays", hook.wait(60), 0)
+            c.resolve("kedge-ready.default.svc")
+            hook = kube.pre_stop("kedge-2", log)
+            c.start_members()
+            check_equal("the hook's status when kedge-0 is back", hook.wait(60), 0)
+        finally:
+            hook.kill()
+
+
+def test_the_chart_refuses_a_change_that_would_cost_the_quorum(c):
+    c.stop_member(0)
+    c.check_refused("would cost the quorum", 3)
+    c.check_refused("kedge-0 would remain", 1)
+    check_equal("members", len(c.ctl(1, "member", "list").splitlines()), 3)
+    c.start_members()
+
+
+def test_the_chart_refuses_what_argo_cd_cannot_see_when_it_renders(c):
+    c.resolve("peers")
+    c.check_refused("needs a stopped cluster", 3, RESTORE_ATTEMPT="b", ATTEMPT="a", FINISHED="a")
+    c.check_refused("would replace the CA", 3, CA_SHA256="0" * 64, ETCDCTL_CACERT=os.path.join(c.manifests, "config.yaml"))
+    c.check_refused("Turning TLS on or off", 3, INSTALLED="kedge-0=https://kedge-0:2380")
+    c.check_refused("would not run", 1, 1)
+    for state in {"ATTEMPT": "b", "FINISHED": "a"}, {"ATTEMPT": "b", "FINISHED": "b"}:
+        result = c.chart_check(3, RESTORE_ATTEMPT="b", **state)
+        check(result.status == 0, f"a second sync of a restore, with {state}: {result}")
+
+
+def test_the_chart_repairs_the_last_member_and_scales_down(c):
+    c.stop_member(2)
+    result = c.chart_check(3)
+    check(result.status == 0, f"only the member that restarts first is down: {result}")
+    c.program("sleep", "exec /bin/sleep 0.5")
+    result = c.chart_check(1)
+    check(result.status == 0, result)
+    check_equal("members", [line.split(", ")[2] for line in c.ctl(0, "member", "list").splitlines()], ["kedge-0"])
+    c.resolve("kedge-ready.default.svc")
+    check_equal("the hook's status for the only member", c.kube().pre_stop("kedge-0", subprocess.DEVNULL).wait(60), 0)
 
 
 def main():
