@@ -6,21 +6,39 @@
 groups:
   - name: kedge
     rules:
+      # In Kubernetes, a pod without an address is not a target, so its `up` disappears. Its peers still know it, by its ID.
       - alert: MemberDown
-        expr: up{job="kedge"} == 0
+        expr: >-
+          up{job="kedge"} == 0
+          or max by (job, Remote) (etcd_network_active_peers) == 0
+          and on (job) max by (job) (count by (job, instance) (etcd_network_known_peers)) > count by (job) (up{job="kedge"})
         for: 2m
         labels: {severity: warning}
         annotations:
           runbook_url: http://localhost:2379/status/troubleshooting#member-down
-          summary: "{{ $labels.instance }} is down"
+          summary: "{{ or $labels.instance (print \"member \" $labels.Remote) }} is down"
           description: A three-member cluster tolerates one failed member. It loses its quorum if a second one fails.
+      # Compares the connected members with the quorum. The members count each other, because targets come and go.
       - alert: QuorumAtRisk
-        expr: sum by (job) (up{job="kedge"}) <= floor(count by (job) (up{job="kedge"}) / 2) + 1 < count by (job) (up{job="kedge"})
+        expr: >-
+          max by (job) (sum by (job, instance) (etcd_network_active_peers)) + 1
+          <= floor(max by (job) (count by (job, instance) (etcd_network_known_peers)) / 2) + 1
+          < max by (job) (count by (job, instance) (etcd_network_known_peers))
+          and on (job) up{job="kedge"}
+          or sum by (job) (up{job="kedge"}) == 0
         for: 10m
         labels: {severity: critical}
         annotations:
           runbook_url: http://localhost:2379/status/troubleshooting#member-down
-          summary: the cluster {{ $labels.job }} loses its quorum if one more member fails
+          summary: the cluster {{ $labels.job }} has lost its quorum, or loses it if one more member fails
+      # Unlike absent(), this stays silent while a new cluster starts for the first time.
+      - alert: ClusterDown
+        expr: max by (job) (max_over_time(up{job="kedge"}[7d])) == 1 unless max by (job) (up{job="kedge"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#member-down
+          summary: Prometheus reaches no member of {{ $labels.job }}
       - alert: NoLeader
         expr: etcd_server_has_leader == 0
         for: 1m
@@ -29,8 +47,12 @@ groups:
           runbook_url: http://localhost:2379/status/troubleshooting#no-leader
           summary: "{{ $labels.instance }} has no leader"
           description: The member can serve only serializable reads. If all members report this, the cluster has lost its quorum.
+      # A rolling restart may move the leadership once for each member.
       - alert: RestlessLeadership
-        expr: max by (job) (increase(etcd_server_leader_changes_seen_total[15m])) >= 4
+        expr: >-
+          max by (job) (increase(etcd_server_leader_changes_seen_total[15m])) >= 4
+          unless max by (job) (increase(etcd_server_leader_changes_seen_total[15m]))
+          < 4 + count by (job) (time() - process_start_time_seconds < 15 * 60)
         labels: {severity: warning}
         annotations:
           runbook_url: http://localhost:2379/status/troubleshooting#unstable-leader
@@ -100,14 +122,23 @@ groups:
           runbook_url: http://localhost:2379/status/troubleshooting#expired-certificate
           summary: the certificate of {{ $labels.instance }} for {{ $labels.for }} expires in {{ $value | humanize }} days
           description: Replace the certificate file. No restart is needed.
+      # Without a schedule, a backup is due after two days. Only the member that took a backup reports it as its last success,
+      # and that member may be down, so the rules look back a week.
       - alert: BackupOverdue
-        expr: time() - max by (job) (kedge_backup_last_success_timestamp_seconds > 0) > 2 * 24 * 3600
+        expr: >-
+          time() - (max by (job) (kedge_backup_next_due_timestamp_seconds > 0)
+          or max by (job) (max_over_time(kedge_backup_last_success_timestamp_seconds[7d]) > 0) + 2 * 24 * 3600)
+          > 600 + 2 * max by (job) (kedge_backup_last_success_duration_seconds)
+        for: 1h
         labels: {severity: critical}
         annotations:
           runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
-          summary: the last good backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old
+          summary: a backup of {{ $labels.job }} is overdue by {{ $value | humanizeDuration }}
       - alert: BackupNeverTaken
-        expr: max by (job) (kedge_backup_configured) == 1 unless max by (job) (kedge_backup_last_success_timestamp_seconds) > 0
+        expr: >-
+          max by (job) (kedge_backup_configured) == 1
+          unless max by (job) (kedge_backup_last_success_timestamp_seconds) > 0
+          unless max by (job) (kedge_backup_next_due_timestamp_seconds) > 0
         for: 1h
         labels: {severity: critical}
         annotations:
@@ -115,7 +146,9 @@ groups:
           summary: "{{ $labels.job }} has --backup-dir but no backup"
           description: Run `kedgectl backup now`, and check --backup-schedule.
       - alert: BackupFailing
-        expr: max by (job) (kedge_backup_last_failure_timestamp_seconds) > max by (job) (kedge_backup_last_success_timestamp_seconds)
+        expr: >-
+          max by (job) (kedge_backup_last_failure_timestamp_seconds)
+          > max by (job) (max_over_time(kedge_backup_last_success_timestamp_seconds[7d]))
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -133,8 +166,11 @@ groups:
           runbook_url: http://localhost:2379/status/troubleshooting#wal-archive-behind
           summary: the WAL archive of {{ $labels.job }} is {{ $value | humanizeDuration }} behind
           description: A restore would lose the writes of that time. `kedgectl backup status` shows the error.
+      # increase() misses a gap that a new pod finds before its first scrape.
       - alert: WALArchiveGap
-        expr: sum by (job) (increase(kedge_backup_log_holes_total[1h])) > 0
+        expr: >-
+          sum by (job) (increase(kedge_backup_log_holes_total[1h])) > 0
+          or sum by (job) (kedge_backup_log_holes_total and on (job, instance) time() - process_start_time_seconds < 3600) > 0
         labels: {severity: warning}
         annotations:
           runbook_url: http://localhost:2379/status/troubleshooting#wal-archive-behind

@@ -131,6 +131,15 @@ static void print_archive_metrics(const struct backup *backup, struct buffer *ou
                     stats->gaps);
 }
 
+/* Counts from the last slot too, which every member learns, so the value survives the member that took the backup. */
+static int64_t next_due_s(const struct backup *backup)
+{
+    int64_t taken_s = backup_agent_stats(backup->agent)->last.time_s;
+    int64_t slot_s = backup_agent_last_slot_s(backup->agent);
+    int64_t last_s = taken_s > slot_s ? taken_s : slot_s;
+    return last_s == 0 ? 0 : backup_schedule_next(&backup->settings.schedule, last_s);
+}
+
 static void print_metrics(struct metrics_source *source, struct buffer *out)
 {
     const struct backup *backup = container_of(source, struct backup, metrics);
@@ -149,6 +158,9 @@ static void print_metrics(struct metrics_source *source, struct buffer *out)
     metrics_gauge(out, "kedge_backup_last_failure_timestamp_seconds",
                   "Time of this member's last failed backup; 0 if none has failed since it started.",
                   (double)stats->last_failure_s);
+    metrics_gauge(out, "kedge_backup_next_due_timestamp_seconds",
+                  "First scheduled time after the newest good backup; 0 without a schedule or a backup.",
+                  (double)next_due_s(backup));
     metrics_gauge(out, "kedge_backup_running", "1 while this member takes a backup.",
                   backup_agent_running_since_s(backup->agent) != 0);
     metrics_counter(out, "kedge_backup_successes_total", "Backups that this member took and verified.",

@@ -2,6 +2,7 @@
 """Backup directories that are not shared or that go away, and the metrics that alerts use."""
 
 import os
+import time
 
 import tally
 from archive import restored
@@ -54,7 +55,21 @@ def test_a_member_reports_whether_backups_are_configured(site):
     site.members.append(plain)
     check_equal("with --backup-dir", metric(configured, "kedge_backup_configured"), 1)
     check_equal("before the first backup", metric(configured, "kedge_backup_last_success_timestamp_seconds"), 0)
+    check_equal("backup now", kedgectl("backup", "now", endpoints=configured.endpoint).status, 0)
+    check_equal("without a schedule", metric(configured, "kedge_backup_next_due_timestamp_seconds"), 0)
     check_equal("without --backup-dir", metric(plain.start(), "kedge_backup_configured"), 0)
+
+
+def test_every_member_reports_when_the_next_backup_is_due(site):
+    cluster = site.cluster(f"--backup-dir={site.backups}", "--backup-schedule=1s").start()
+
+    def due():
+        return [metric(member, "kedge_backup_next_due_timestamp_seconds") for member in cluster.members]
+
+    started = time.time()
+    wait_for("a later backup on every member", lambda: min(due()) > started + 1)
+    os.rename(site.backups, os.path.join(site.scratch, "away"))
+    wait_for("an overdue backup", lambda: started < min(due()) and max(due()) < time.time() - 2)
 
 
 run_scenarios(tally.scenarios(globals()))
