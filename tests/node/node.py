@@ -62,9 +62,11 @@ class Node:
         run("ip", "-batch", "-", stdin=f"tuntap add tap{number} mode tap\nlink set tap{number} master lan up\n".encode())
 
     def power_on(self):
-        # Mitigations, audit and watchdogs only cost time under emulation.
+        # Mitigations, audit and watchdogs only cost time under emulation. Go programs sleep for microseconds, and coarse timers
+        # save two thirds of the context switches.
         kernel = (f"root=/dev/nvme0n1 rw console=ttyS0 quiet mitigations=off audit=0 nowatchdog apparmor=0 init_on_alloc=0 tsc=reliable "
-                  f"cryptomgr.notests systemd.default_timeout_start_sec=600 systemd.hostname={self.name} node_address={self.address}")
+                  "highres=off cryptomgr.notests systemd.default_timeout_start_sec=600 "
+                  f"systemd.hostname={self.name} node_address={self.address}")
         with open(self.directory / "console", "ab") as console:
             self.process = spawn(
                 "qemu-system-x86_64", "-nodefaults", "-display", "none", "-serial", "stdio",
