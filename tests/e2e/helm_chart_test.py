@@ -131,7 +131,9 @@ def test_a_later_sync_does_not_bootstrap_again():
 
 
 def test_a_finished_restore_is_recorded():
-    first, second = (named(render(f"bootstrap=false,restore.id={n},restore.from=s3://b/p"), "ConfigMap") for n in (1, 2))
+    syncs = [render(f"bootstrap=false,restore.id={n},restore.from=s3://b/p") for n in (1, 2)]
+    check(named(syncs[0], "Job").keys() != named(syncs[1], "Job").keys(), "no new Job would add the members after a second restore")
+    first, second = (named(objects, "ConfigMap") for objects in syncs)
     check_equal("the record", first["kedge-finished"]["data"]["FINISHED"], first["kedge-bootstrap"]["data"]["ATTEMPT"])
     check(first["kedge-finished"]["data"]["FINISHED"] != second["kedge-bootstrap"]["data"]["ATTEMPT"], "a new id would not restore")
     check("kedge-finished" not in named(render("stopped=true"), "ConfigMap"), "a stopped cluster cannot finish anything")

@@ -25,10 +25,11 @@ spec:
 {{- $grow := include "kedge.membersJob" (list . "grow") }}
 ---
 # This is not a hook: `helm --wait` runs hooks after all pods are ready, and a new pod needs this Job to become ready.
+# A Job runs once, so each revision gets a new name. So does each restore, because the revision is always 1 in Argo CD.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "kedge.metadata" (list . (printf "-grow-%s" (print $grow .Release.Revision | sha256sum | trunc 8))) | nindent 2 }}
+  {{- include "kedge.metadata" (list . (printf "-grow-%s" (list $grow .Release.Revision .Values.restore.id | toJson | sha256sum | trunc 8))) | nindent 2 }}
 spec:
   {{- $grow | nindent 2 }}
 ---
