@@ -120,7 +120,7 @@ def test_a_later_sync_does_not_bootstrap_again():
         for source in member["envFrom"]:
             if (name := source["configMapRef"]["name"]) in existing:
                 env |= maps[name]["data"]
-        command = [word.replace("exec kedge", "exec printenv") for word in member["command"]]
+        command = [word.replace("exec kedge", "exec printenv").replace("kedgectl", "false") for word in member["command"]]
         return programs.run(*command, "ETCD_INITIAL_CLUSTER_STATE", env=programs.environment(**env)).out.strip()
 
     check_equal("without hooks", state("kedge"), "existing")

@@ -15,7 +15,7 @@ import buckets
 import kubernetes
 import tally
 from chart import CHART
-from programs import KEDGE, KEDGECTL, KEDGEUTL, ROOT, environment, run
+from programs import KEDGE, KEDGECTL, KEDGEUTL, ROOT, begin, environment, run
 from tally import check, check_equal, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -383,6 +383,24 @@ def test_the_chart_refuses_what_argo_cd_cannot_see_when_it_renders(c):
     for state in {"ATTEMPT": "b", "FINISHED": "a"}, {"ATTEMPT": "b", "FINISHED": "b"}:
         result = c.chart_check(3, RESTORE_ATTEMPT="b", **state)
         check(result.status == 0, f"a second sync of a restore, with {state}: {result}")
+
+
+def test_the_charts_scripts_wait_for_membership_and_stop_on_sigterm(c):
+    kube, volume = c.kube(), os.path.join(c.folder, "empty")
+    os.mkdir(volume)
+    endpoint = f"http://{kube.address('kedge-0')}:2379"
+    env = environment(PATH=f"{c.bin}:/usr/bin:/bin", VOLUME=volume, POD_NAME="kedge-3", CLUSTER_ENDPOINT=endpoint,
+                      ETCD_INITIAL_CLUSTER_STATE="existing")
+    restoring = {"RESTORE_ID": "a", "RESTORE_TOKEN": "a-1", "PEER_URL": "http://kedge-3:2380", "ETCDCTL_ENDPOINTS": endpoint}
+    for script, more in ("start.sh", {}), ("restore.sh", restoring):
+        process = begin("sh", os.path.join(CHART, "scripts", script), "--version", env=env | more)
+        try:
+            check(process.stdout.readline().startswith("Waiting until"), f"{script} does not wait")
+            process.terminate()
+            # As process 1 of a container, a script without a handler would ignore the signal.
+            check_equal(f"the status of {script}", process.wait(30), 1)
+        finally:
+            process.kill()
 
 
 def test_the_chart_repairs_the_last_member_and_scales_down(c):

@@ -14,6 +14,8 @@ if [ "${RESTORE_TOKEN%-*}" != "$RESTORE_ID" ] || [ "${FINISHED-none}" = "${ATTEM
     exit 0
 fi
 
+# Process 1 ignores a signal that it does not handle, so a deleted pod would stay for its whole grace period.
+trap 'exit 1' TERM
 rm -rf restoring
 if [ "${POD_NAME##*-}" = 0 ]; then
     kedgeutl snapshot restore "$@" --data-dir restoring --name "$POD_NAME" --bump-revision=auto \
@@ -27,6 +29,7 @@ fi
 echo "$RESTORE_TOKEN" >restoring/restored-as
 sync restoring/restored-as restoring
 
+trap '' TERM
 [ ! -e data ] || mv -T data "data.before-$RESTORE_TOKEN"
 mv -T restoring data
 sync .

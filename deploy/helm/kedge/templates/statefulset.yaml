@@ -124,9 +124,9 @@ spec:
           command:
             - /bin/sh
             - -c
-            # The permission to bootstrap ends when the ConfigMap {{ $name }}-finished changes.
-            - '[ "$FINISHED" = "$FINISHED_BEFORE" ] || export ETCD_INITIAL_CLUSTER_STATE=existing; exec kedge "$@"'
-            - kedge
+            - |
+              {{- .Files.Get "scripts/start.sh" | trim | nindent 14 }}
+            - start.sh
           args:
             - --name=$(POD_NAME)
             - {{ printf "--cluster-name=%s" (.Values.clusterName | default (include "kedge.job" . | trunc 63)) | quote }}
@@ -166,6 +166,7 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: VOLUME, value: /var/lib/kedge}
             - {name: CLUSTER_ENDPOINT, value: {{ include "kedge.endpoint" . | quote }}}
             - {name: READY_DOMAIN, value: {{ $name }}-ready.{{ .Release.Namespace }}.svc}
             {{- include "kedge.clientEnv" (list . $clientURL) | nindent 12 }}
