@@ -1,8 +1,10 @@
 #!/usr/bin/python3
 # Only in make prove: it needs Helm and Kubernetes, and takes minutes.
-"""The Helm chart and the commands of docs/guides/helm.md, with a real API server and controllers. kubelet.py runs the pods."""
+"""The Helm chart's restores and reinstall, with a real API server and controllers. kubelet.py runs the pods.
 
-import base64
+tests/node/helm_test.py runs the rest of docs/guides/helm.md on a real kubelet.
+"""
+
 import json
 import os
 import re
@@ -12,12 +14,12 @@ import tempfile
 
 import buckets
 import dns
+import kubelet
 import programs
 import tally
 from chart import CHART, HELM
 from cluster import Cluster
-from control_plane import APISERVER, CONTROLLERS, KUBECTL, ControlPlane, Refused
-from kubelet import Kubelet
+from control_plane import APISERVER, CONTROLLERS, KUBECTL, ControlPlane
 from programs import ROOT
 from tally import check, check_equal, wait_for
 
@@ -28,6 +30,19 @@ pod=$2
 shift 3
 exec /usr/bin/python3 {root}/tests/e2e/kubelet.py {folder} "$pod" "$@"
 """
+
+
+class Pod(kubelet.Pod):
+    """Adds the variables from single ConfigMap keys, which the Job kedge-check has."""
+
+    def start(self, container):
+        env = []
+        for entry in container.get("env", []):
+            if not (source := entry.get("valueFrom", {}).get("configMapKeyRef")):
+                env.append(entry)
+            elif source["key"] in (data := self.data("configmaps", source["name"], source.get("optional"))):
+                env.append({"name": entry["name"], "value": data[source["key"]]})
+        super().start(container | {"env": env})
 
 
 class Site:
@@ -59,7 +74,7 @@ class Site:
                        f"--controllers={CONTROLLERS_USED}")
         self.sh("kubectl wait --for=create namespace/default serviceaccount/default --timeout=2m\n"
                 "kubectl label namespace default pod-security.kubernetes.io/enforce=restricted")
-        self.kubelet = Kubelet(self.plane, self.folder, image)
+        self.kubelet = kubelet.Kubelet(self.plane, self.folder, image)
 
     def sh(self, script, good=True):
         done = programs.run("sh", "-ec", script, cwd=ROOT, env=self.env, timeout=300)
@@ -107,73 +122,16 @@ class Site:
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
-def test_the_namespace_refuses_a_privileged_pod(s):
-    container = {"name": "c", "image": "kedge", "securityContext": {"privileged": True}}
-    try:
-        s.plane.post(f"{s.api}/pods?dryRun=All", {"metadata": {"name": "privileged"}, "spec": {"containers": [container]}})
-    except Refused as refused:
-        check(refused.status == 403 and "violates PodSecurity" in str(refused), refused)
-    else:
-        check(False, "the pod was admitted")
-
-
 def test_install(s):
     check("https://kedge.default.svc:2379" in s.page("helm-install"), "the notes lack the endpoint")
     s.check_data(3, greeting="hello")
-    check("kedge-bootstrap" not in s.objects("configmaps"), "the members may still bootstrap")
-
-
-def test_ports_require_the_right_certificate(s):
-    for name, value in s.certificates()["kedge-client"].items():
-        with open(os.path.join(s.folder, name), "wb") as f:
-            f.write(base64.b64decode(value))
-    curl, identity = f"cd {s.folder}; curl -fsS --cacert ca.crt", "--cert tls.crt --key tls.key"
-    s.sh(f"{curl} {identity} https://kedge.default.svc:2379/version")
-    s.sh(f"{curl} https://kedge.default.svc:2379/version", good=False)
-    s.sh(f"{curl} {identity} https://kedge-0.kedge-peers.default.svc:2380/members", good=False)
-    wait_for("the refusal", lambda: "rejected connection on peer endpoint" in s.kubelet.log("kedge-0"))
-
-
-def test_a_lost_volume(s):
-    old = s.voters()["kedge-2"]
-    s.page("helm-replace")
-    wait_for("a new voter", lambda: s.voters().get("kedge-2", old) != old, 240)
-    s.check_data(3, greeting="hello")
-
-
-def test_scaling_up_keeps_the_certificates_and_the_pods(s):
-    certificates, pod = s.certificates(), s.objects("pods")["kedge-2"]["metadata"]["uid"]
-    s.ctl(2, "put size five")
-    s.page("helm-grow")
-    s.check_data(5, greeting="hello", size="five")
-    check("joining the cluster as a learner" in s.kubelet.log("kedge-4"), "kedge-4 was no learner")
-    check(s.certificates() == certificates, "the certificates changed")
-    check_equal("the pod", s.objects("pods")["kedge-2"]["metadata"]["uid"], pod)
-
-
-def test_unsafe_changes_are_refused(s):
-    for values, reason in (("replicas=3", "kedge-check"), ("replicas=3,stopped=true", "cannot be lowered"),
-                           ("restore.id=x", "needs a stopped cluster"), ("tls.source=none", "peer URLs"),
-                           ("tls.source=certManager", "a new CA"), ("storage.size=9Gi", "resize"), ("fullnameOverride=other", "a new name")):
-        said = s.upgrade(values, good=False)
-        check(reason in said, f"{values}: {said}")
-    check("kedge-check" in s.sh("helm rollback kedge 1", good=False), "a rollback to three members")
-    pod = next(name for name in s.objects("pods") if name.startswith("kedge-check"))
-    check("kedgectl member remove" in s.kubelet.log(pod), s.kubelet.log(pod))
-    s.sh("helm rollback kedge 2")
-    s.check_data(5, greeting="hello", size="five")
-
-
-def test_scaling_down_after_removal(s):
-    s.page("helm-shrink")
-    s.check_data(3, greeting="hello", size="five")
 
 
 def test_restore(s):
     s.page("helm-backup")
     s.ctl(0, "put after backup")
     s.page("helm-restore")
-    s.check_data(3, greeting="hello", size="five")
+    s.check_data(3, greeting="hello")
     check(json.loads(s.ctl(1, "get size -w json"))["header"]["revision"] > 1_000_000_000, "the revision was not bumped")
     check("data.before-first-" in s.sh("kubectl exec kedge-1 -- ls /var/lib/kedge"), "the old data is gone")
     check("choose a new restore.id" in s.upgrade("restore.backup=other", good=False), "a changed restore was ignored")
@@ -186,10 +144,11 @@ def test_a_failed_restore_changes_nothing(s):
     wait_for("the error", lambda: "missing.db" in s.kubelet.log("kedge-0"))
     s.stop_members()
     check("Nothing new was restored" in s.upgrade("stopped=false,restore.id=first,restore.from="), "an old id restored again")
-    s.check_data(3, greeting="hello", size="five", after="restore")
+    s.check_data(3, greeting="hello", after="restore")
 
 
 def test_a_reinstall_reuses_the_volumes_only_when_asked(s):
+    ca = s.certificates()["kedge-ca"]
     s.sh("helm uninstall kedge --wait --cascade foreground")
     check("bootstrap=false" in s.sh(f"helm install kedge {CHART}", good=False), "an install over old volumes")
     key = os.path.join(s.folder, "identity")
@@ -198,7 +157,8 @@ def test_a_reinstall_reuses_the_volumes_only_when_asked(s):
     s.sh(f"kubectl create secret generic bucket-keys {literals}; kubectl create secret generic backup-key --from-file={key}")
     s.sh(f"helm install kedge {CHART} --set bootstrap=false,backup.destination=bucket,backup.bucket.credentialsSecret=bucket-keys "
          f"--set 'backup.bucket.url={s.bucket.url('prod', endpoint=s.bucket.endpoint)}' --set backup.encryptTo={{$(age-keygen -y {key})}}")
-    s.check_data(3, greeting="hello", size="five", after="restore")
+    check(s.certificates()["kedge-ca"] == ca, "the CA changed")
+    s.check_data(3, greeting="hello", after="restore")
 
 
 def test_a_cluster_that_lost_all_volumes_waits_for_a_restore_from_its_encrypted_bucket(s):
@@ -212,7 +172,7 @@ def test_a_cluster_that_lost_all_volumes_waits_for_a_restore_from_its_encrypted_
         wait_for("the refusal", lambda i=i: re.search("cannot fetch cluster info", s.kubelet.log(f"kedge-{i}")[seen[i]:]))
     s.stop_members()
     s.upgrade("stopped=false,restore.id=2,restore.identitySecret=backup-key")
-    s.check_data(3, greeting="hello", size="five", after="restore")
+    s.check_data(3, greeting="hello", after="restore")
 
 
 def test_a_volume_lost_after_a_restore_is_not_restored_again(s):
@@ -221,13 +181,14 @@ def test_a_volume_lost_after_a_restore_is_not_restored_again(s):
     s.sh("kubectl delete secret backup-key; kubectl delete pvc data-kedge-0 --wait=false; kubectl delete pod kedge-0")
     voter = re.compile(r"^(\w+), started, kedge-0, .*false$", re.MULTILINE)
     wait_for("a new voter", lambda: set(voter.findall(s.ctl(1, "member list"))) - {old}, 240)
-    s.check_data(3, greeting="hello", size="five", after="everything")
+    s.check_data(3, greeting="hello", after="everything")
 
 
 def main():
     if not HELM or not all(map(programs.is_there, (APISERVER, CONTROLLERS, KUBECTL))):
         tally.skip_all("no helm or Kubernetes: ./bootstrap helm && tests/interop/build.sh kubernetes")
     dns.alone()
+    kubelet.Pod = Pod
     site = Site()
     try:
         site.start()
