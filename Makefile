@@ -287,7 +287,7 @@ fresh: ## both bootstrap commands in bare Debian 12 and 13 and Ubuntu 24.04 (nee
 	@tests/fresh
 
 .PHONY: image
-image: ## the steps of deploy/Dockerfile without Docker, and what comes out tried (needs root; downloads Debian once)
+image: ## build both images of deploy/Dockerfile with buildah, and test them (needs root; downloads Debian once)
 	@tests/image
 
 # --- source ---------------------------------------------------------------------------------------------------------

@@ -6,7 +6,7 @@
 #
 #   docker build -f deploy/Dockerfile --target etcd -t etcd .
 #
-# `make image` runs the same steps without Docker.
+# `make image` builds both with buildah, and tests them.
 FROM debian:12-slim AS build
 WORKDIR /src
 # Install the packages first, so that this layer stays cached when the sources change.
