@@ -82,12 +82,12 @@ class Writer(threading.Thread):
     def __init__(self, plane):
         super().__init__(daemon=True)
         self.plane, self.acknowledged, self.longest_wait, self.error = plane, set(), 0, None
-        self.turn, self.over = threading.Lock(), threading.Event()  # whoever holds `turn` pauses the writer
+        self.lock, self.stopping = threading.Lock(), threading.Event()  # holding the lock pauses the writer
         self.start()
 
     def run(self):
-        while not self.over.wait(0.5):
-            with self.turn:
+        while not self.stopping.wait(0.5):
+            with self.lock:
                 name, begun = f"write-{len(self.acknowledged)}", time.monotonic()
                 try:
                     self.plane.ask("POST", WRITES, {"metadata": {"name": name}, "data": {"name": name}}, wait=120)
@@ -101,7 +101,7 @@ class Writer(threading.Thread):
         count = len(self.acknowledged)
         wait_for("another write", lambda: self.error or len(self.acknowledged) > count, 180, 0.5)
         check(self.error is None, f"the writer failed: {self.error}")
-        with self.turn:
+        with self.lock:
             stored = {item.get("data", {}).get("name") for item in self.plane.get(WRITES)["items"]}
             check(self.acknowledged <= stored, f"lost: {sorted(self.acknowledged - stored)}")
             print(f"{len(self.acknowledged)} writes, none lost; the slowest took {self.longest_wait:.1f} s", flush=True)
@@ -118,7 +118,7 @@ class Cluster:
 
     def close(self):
         if self.writer:
-            self.writer.over.set()
+            self.writer.stopping.set()
         self.bucket.close()
         self.plane.close()
         for node in self.nodes:

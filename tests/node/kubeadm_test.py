@@ -36,7 +36,7 @@ def verify(cluster, *programs):
         check(len(hashes) == 3 and (len(states) > 1 or len({one["hash"] for one in hashes}) == 1), hashes)
         return len(states) == 1
 
-    with cluster.writer.turn:
+    with cluster.writer.lock:
         wait_for("hashes at the same revision", same_hash, 120, 1)
 
 
@@ -110,14 +110,14 @@ def renew_the_certificates(cluster):
     cluster.everywhere(lambda node: cluster.follow(node, "renew"))
     wait_for("the new certificates", lambda: not old & served_certificates(cluster), 120, 5)
     check_equal("the members' processes", processes(), before)
-    with cluster.writer.turn:
+    with cluster.writer.lock:
         cluster.plane.stop()
         cluster.plane.start()
     verify(cluster, "kedge", "kedge", "kedge")
 
 
 def restore_after_a_mistake(cluster):
-    with cluster.writer.turn:
+    with cluster.writer.lock:
         time.sleep(10)  # the nodes' clocks differ a little
         moment = cluster.nodes[0].run("date -u +%FT%TZ").strip()
         time.sleep(10)
