@@ -2,7 +2,7 @@
  * effort: etcd and older releases of kedge respond with 404, and a peer that is slow to respond is skipped.
  *
  * A leader sends the notice after its leadership transfer, and forwards proposals to the new leader while it waits. A
- * peer that has responded has heard of the new term, so it sends no more proposals to this member.
+ * peer that has responded has normally heard of the new term, so it sends no more proposals to this member.
  *
  * Thread: the event loop. */
 #ifndef SERVER_CLUSTER_STOP_NOTICE_H
