@@ -46,8 +46,10 @@ def test_the_gateway_prints_it_whole(member):
 
 
 def test_the_events_of_one_deletion_are_seen_whole(member):
-    with open(f"{member.folder}/events", "w+", encoding="ascii") as out:
-        watch = programs.begin(KEDGECTL, f"--endpoints={member.endpoint}", "watch", "--prefix", "k/", stdout=out,
+    path = f"{member.folder}/events"
+    # The watch gets a descriptor of its own. A seek on a shared one would make it overwrite its earlier output.
+    with open(path, "wb") as events, open(path, encoding="ascii") as out:
+        watch = programs.begin(KEDGECTL, f"--endpoints={member.endpoint}", "watch", "--prefix", "k/", stdout=events,
                                stdin=subprocess.DEVNULL)
         try:
             def seen():

@@ -20,13 +20,13 @@ SERVERS = [programs.KEDGE] + [programs.ETCD] * programs.is_there(programs.ETCD)
 class Gateway:
     def __init__(self, program, *flags):
         self.endpoint = f"127.0.0.1:{free_port()}"
-        self.log = tempfile.TemporaryFile("w+", prefix="kedge-e2e.")
+        self.log = tempfile.TemporaryFile("w", prefix="kedge-e2e.")
         self.process = subprocess.Popen([program, "gateway", "start", f"--listen-addr={self.endpoint}", *flags],
                                         stdout=self.log, stderr=self.log, env=programs.environment())
 
     def output(self):
-        self.log.seek(0)
-        return self.log.read()
+        # A seek would also move the position at which the gateway writes.
+        return os.pread(self.log.fileno(), 1 << 20, 0).decode()
 
     def __enter__(self):
         wait_for("ready", lambda: "ready to proxy client requests" in self.output(), 20)
