@@ -66,9 +66,11 @@ spec:
                   umask 077
                   cd "$BACKUP_DIR"
 
-                  # Remove what a killed pod left behind. This is safe because concurrencyPolicy forbids parallel runs.
-                  new=.new.db
-                  rm -f "$new"*
+                  # A Job that you create by hand can run beside a scheduled one, so each has its own temporary file.
+                  # One that is older than activeDeadlineSeconds belongs to a pod that was killed.
+                  find . -maxdepth 1 -name '.new*.db*' -mmin +55 -delete
+                  new=$(mktemp .new-XXXXXXXX.db)
+                  trap 'rm -f "$new"*' EXIT
 
                   # snapshot save would also accept a member that is cut off from the others.
                   kedgectl endpoint health

@@ -242,10 +242,19 @@ def test_a_backup_that_does_not_verify_gets_no_name(c):
         f.write('#!/bin/sh\n"$0.real" "$@" && printf x | dd of="$3" bs=1 seek=5000 conv=notrunc 2>/dev/null\n')
     os.chmod(os.path.join(c.bin, "kedgectl"), 0o755)
     c.backup("damaged", good=False)
-    assert [f for f in c.backups() if not f.startswith(".new")] == before
+    assert c.backups() == before
     os.rename(os.path.join(c.bin, "kedgectl.real"), os.path.join(c.bin, "kedgectl"))
-    c.backup("after-damaged")
-    assert not [f for f in c.backups() if f.startswith(".new")], c.backups()
+
+
+def test_a_backup_removes_the_file_of_a_killed_pod_but_not_that_of_a_running_one(c):
+    killed, running = (c.claim("kedge-backup", f".new-{name}.db.part") for name in ("killed", "running"))
+    for path in (killed, running):
+        with open(path, "w", encoding="utf-8") as f:
+            f.write("the start of a snapshot")
+    os.utime(killed, (0, time.time() - 3600))
+    c.backup("beside-another")
+    assert [f for f in c.backups() if f.startswith(".new")] == [os.path.basename(running)], c.backups()
+    os.unlink(running)
 
 
 def test_a_damaged_file_is_not_restored(c):
