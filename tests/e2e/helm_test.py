@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # Only in make prove: it needs Helm and Kubernetes, and takes minutes.
-"""The Helm chart's restores and reinstall, with a real API server and controllers. kubelet.py runs the pods.
+"""The Helm chart's restores, rollbacks and reinstall, with a real API server and controllers. kubelet.py runs the pods.
 
 tests/node/helm_test.py runs the rest of docs/guides/helm.md on a real kubelet.
 """
@@ -54,6 +54,7 @@ class Site:
         self.store, self.bucket, self.kubelet = Cluster(1), buckets.Store(), None
         self.plane = ControlPlane(self.store, "--advertise-address=127.0.0.1", "--allow-privileged")
         self.api = "/api/v1/namespaces/default"
+        self.running = self.small_and_stopped = None  # revisions that later scenarios roll back to
         tools = os.path.join(self.folder, "tools")
         self.env = programs.environment(PATH=f"{tools}:{os.environ['PATH']}", HOME=self.folder, KUBECONFIG=self.plane.path("kubeconfig"))
         self.env = {k: v for k, v in self.env.items() if not k.startswith("HELM_") and not k.lower().endswith("_proxy")}
@@ -113,6 +114,28 @@ class Site:
         self.upgrade("stopped=true")
         self.sh("kubectl wait --for=jsonpath={.status.replicas}=0 statefulset/kedge --timeout=2m")
 
+    def revision(self):
+        return json.loads(self.sh("helm status kedge -o json"))["version"]
+
+    def await_refusal(self, pod, words, action):
+        seen = len(self.kubelet.log(pod))
+        action()
+        wait_for(f"the refusal of {pod}", lambda: words in self.kubelet.log(pod)[seen:])
+
+    def replace_the_first_volume(self):
+        old = self.voters()["kedge-0"]
+        self.sh("kubectl delete pvc data-kedge-0 --wait=false; kubectl delete pod kedge-0")
+        voter = re.compile(r"^(\w+), started, kedge-0, .*false$", re.MULTILINE)
+        wait_for("a new voter", lambda: set(voter.findall(self.ctl(1, "member list"))) - {old}, 240)
+
+    def restore_the_first_member_only(self, values):
+        self.stop_members()
+        self.kubelet.held = {"kedge-1", "kedge-2"}
+        self.upgrade(f"stopped=false,{values} --timeout 5s", good=False)
+        self.sh("kubectl wait --for=condition=Ready pod/kedge-0 --timeout=2m")
+        self.stop_members()
+        self.kubelet.held = set()
+
     def close(self):
         if self.kubelet:
             self.kubelet.close()
@@ -149,7 +172,8 @@ def test_a_failed_restore_changes_nothing(s):
 
 def test_a_reinstall_reuses_the_volumes_only_when_asked(s):
     ca = s.certificates()["kedge-ca"]
-    s.sh("helm uninstall kedge --wait --cascade foreground")
+    s.sh("helm uninstall kedge")  # Helm 4.2.0's --wait sometimes fails at once, with "still exists"
+    wait_for("the end of all members", lambda: not {"kedge-0", "kedge-1", "kedge-2"} & s.objects("pods").keys())
     check("bootstrap=false" in s.sh(f"helm install kedge {CHART}", good=False), "an install over old volumes")
     key = os.path.join(s.folder, "identity")
     subprocess.run(["age-keygen", "-o", key], check=True, capture_output=True)
@@ -177,11 +201,76 @@ def test_a_cluster_that_lost_all_volumes_waits_for_a_restore_from_its_encrypted_
 
 def test_a_volume_lost_after_a_restore_is_not_restored_again(s):
     s.ctl(0, "put after everything")
-    old = s.voters()["kedge-0"]
-    s.sh("kubectl delete secret backup-key; kubectl delete pvc data-kedge-0 --wait=false; kubectl delete pod kedge-0")
-    voter = re.compile(r"^(\w+), started, kedge-0, .*false$", re.MULTILINE)
-    wait_for("a new voter", lambda: set(voter.findall(s.ctl(1, "member list"))) - {old}, 240)
+    s.sh("kubectl delete secret backup-key")
+    s.replace_the_first_volume()
     s.check_data(3, greeting="hello", after="everything")
+
+
+def test_an_unfinished_restore_that_is_taken_back_starts_no_second_cluster(s):
+    s.sh(f"kubectl create secret generic backup-key --from-file={s.folder}/identity")
+    s.page("helm-backup")
+    s.ctl(0, "put old cluster")
+    s.restore_the_first_member_only("restore.id=half")
+    s.await_refusal("kedge-0", "with that restore's values", lambda: s.upgrade("stopped=false,restore.id=2 --timeout 30s", good=False))
+    wait_for("the old data", lambda: s.sh("kubectl exec kedge-1 -- kedgectl get old --print-value-only || :") == "cluster\n")
+    # A reinstall or an Argo CD sync replaces this record.
+    s.await_refusal("kedge-0", "with a new restore.id", lambda: s.sh("kubectl delete configmap kedge-bootstrap; kubectl delete pod kedge-0"))
+
+
+def test_a_restore_that_timed_out_finishes_with_the_same_values(s):
+    s.restore_the_first_member_only("restore.id=late")
+    s.upgrade("stopped=false,restore.id=late")
+    s.check_data(3, greeting="hello", after="everything")
+    check(s.objects("configmaps")["kedge-finished"]["data"]["FINISHED_TOKEN"].startswith("late-"), "the restore is not recorded")
+    s.running = s.revision()
+
+
+def test_a_restore_that_finished_after_its_timeout_is_not_repeated_for_a_lost_volume(s):
+    s.stop_members()
+    s.upgrade("stopped=false,restore.id=once --timeout 5s", good=False)
+    s.sh("kubectl rollout status statefulset/kedge --timeout=2m")
+    s.ctl(0, "put after once")
+    wait_for("three voters", lambda: len(s.voters()) == 3)
+    s.replace_the_first_volume()
+    s.sh("kubectl delete pod kedge-0; kubectl rollout status statefulset/kedge --timeout=2m")
+    wait_for("kedge-0", lambda: s.sh("kubectl exec kedge-0 -- kedgectl get after || :"))
+    s.check_data(3, greeting="hello", after="once")
+
+
+def test_a_rollback_keeps_that_restore_and_does_not_let_its_id_restore_again(s):
+    s.sh(f"helm rollback kedge {s.running} --wait")
+    s.stop_members()
+    check("Nothing new was restored" in s.upgrade("stopped=false,restore.id=once"), "the id restored again")
+    s.check_data(3, greeting="hello", after="once")
+
+
+def test_the_job_of_a_failed_upgrade_adds_no_member_to_a_smaller_cluster(s):
+    s.stop_members()
+    s.kubelet.held = {"kedge-0", "kedge-1", "kedge-2"}
+    s.upgrade("stopped=false --timeout 30s", good=False)
+    s.stop_members()
+    s.kubelet.held = set()
+    s.upgrade("stopped=false,replicas=1,restore.id=alone")
+    check(not tally.until(lambda: "kedge-1" in s.ctl(0, "member list"), 15, 1), "kedge-1 was added")
+
+
+def test_volumes_from_before_a_restore_start_no_second_cluster(s):
+    s.ctl(0, "put after alone")
+    s.stop_members()
+    s.small_and_stopped = s.revision()
+    s.await_refusal("kedge-2", "from before the restore alone", lambda: s.upgrade("stopped=false,replicas=3 --timeout 30s", good=False))
+    s.sh("kubectl delete pvc data-kedge-1 data-kedge-2 --wait=false; kubectl delete pod kedge-1 kedge-2")
+    s.upgrade("stopped=false,replicas=3")
+    s.sh("kubectl delete pod kedge-2")
+    s.upgrade("replicas=3")
+    s.check_data(3, greeting="hello", after="alone")
+
+
+def test_a_rollback_to_a_smaller_stopped_revision_removes_members_first(s):
+    s.sh(f"helm rollback kedge {s.small_and_stopped}")
+    s.stop_members()
+    s.upgrade("stopped=false")
+    s.check_data(1, greeting="hello", after="alone")
 
 
 def main():

@@ -126,7 +126,8 @@ class Pod:
                 self.process.wait(60)
             plane.ask("DELETE", path, {"gracePeriodSeconds": 0, "preconditions": {"uid": self.metadata["uid"]}})
             return
-        phase, self.ready = self.run(), self.is_ready()
+        phase = "Pending" if self.name in self.kubelet.held and self.process is None else self.run()
+        self.ready = self.is_ready()
         if (phase, self.ready) != self.reported:
             now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
             condition = {"type": "Ready", "status": str(self.ready), "lastTransitionTime": now}
@@ -141,6 +142,7 @@ class Kubelet(threading.Thread):
         super().__init__(daemon=True)
         self.plane, self.folder, self.programs = plane, folder, programs
         self.pods, self.addresses, self.names, self.closing = {}, {}, dns.NameServer(), False
+        self.held = set()  # the names of the pods that do not start
         self.start()
 
     def directory(self, name):

@@ -4,6 +4,7 @@
 Usage: helm_test.py [SCENARIO...]
 
 Each group in GROUPS has a restricted namespace. Its first scenario creates the cluster, so it runs with any other of the group.
+tests/e2e/helm_test.py covers failed restores, reinstalls and buckets, because their many restarts are too slow under emulation.
 """
 
 import base64
@@ -18,9 +19,7 @@ from worker_node import WorkerCluster
 
 # isort: split
 import argo
-import buckets
 import tally
-import versitygw
 from certificates import Authority
 from chart import HELM
 from control_plane import Refused
@@ -76,11 +75,6 @@ def start_writer_with_client_secret(t):
 def check_empty_members_refuse_to_bootstrap(t):
     for i in range(3):
         t.wait(f"the refusal of kedge-{i}", lambda i=i: "cannot fetch cluster info" in t.log(f"kedge-{i}"))
-
-
-def stop_members(t):
-    t.sh(upgrade("stopped=true"))
-    t.wait("the end of all members", lambda: not t.members())
 
 
 def check_all_restarted(t, containers):
@@ -179,6 +173,28 @@ def drain_evicts_one_member(t):
     t.check_cluster()
 
 
+def a_lagging_member_holds_up_restarts(t):
+    """kedge-0 runs and responds to clients, but gets no entries."""
+    address, containers = t.members()["kedge-0"]["status"]["podIP"], t.containers()
+
+    def cut(verb):
+        t.cluster.node.run("\n".join(f"iptables {verb} FORWARD {side} {address} -p tcp -m multiport --ports 2380 -j DROP"
+                                     for side in ("-s", "-d")))
+
+    cut("-I")
+    try:
+        t.writer.check_progress(30)
+        check("kedge-check" in t.refusal(upgrade("flags.quota-backend-bytes=4294967296")), "the upgrade failed for another reason")
+        check("would cost the quorum" in t.log("job/kedge-check"), t.log("job/kedge-check"))
+        t.sh("kubectl delete pod kedge-2 --wait=false")
+        check_members_keep_running(t, containers)
+    finally:
+        cut("-D")
+    t.wait("the restart of kedge-2", lambda: t.containers().get("kedge-2") not in (None, containers["kedge-2"]))
+    t.wait_for_rollout()
+    t.check_cluster()
+
+
 def lost_volume(t):
     old = t.voters()["kedge-2"]
     guide(t, "helm-replace")
@@ -218,60 +234,6 @@ def backup_and_restore(t):
     check(json.loads(t.ctl("get greeting -w json"))["header"]["revision"] > 1_000_000_000, "the revision was not bumped")
     check("data.before-first-" in t.sh("kubectl exec kedge-1 -- ls /var/lib/kedge"), "the old data is gone")
     check("choose a new restore.id" in t.refusal(upgrade("restore.backup=other")), "a changed restore was ignored")
-
-
-def failed_restore_changes_nothing(t):
-    earlier = json.loads(t.sh("helm get values kedge --all -o json"))["restore"]["id"]
-    stop_members(t)
-    t.refusal(upgrade("stopped=false,restore.id=bad,restore.from=missing.db --timeout 10s"))
-    t.wait("the error", lambda: "missing.db" in t.log("kedge-0", "-c restore"))
-    stop_members(t)
-    notes = t.sh(upgrade(f"stopped=false,restore.id={earlier},restore.from= --wait"))
-    check(not earlier or "Nothing new was restored" in notes, notes)
-    t.check_cluster()
-
-
-def reinstall_keeps_the_ca_and_the_data(t):
-    """The client goes on with its old certificate."""
-    ca = certificates(t)["kedge-ca"]
-    t.sh("helm uninstall kedge --wait --cascade foreground --timeout 10m")
-    check_equal("the members after the uninstall", sorted(t.members()), [])
-    check("bootstrap=false" in t.refusal(INSTALL), "an install over old volumes")
-    t.sh(emulated(t, f"{INSTALL},bootstrap=false"))
-    check(certificates(t)["kedge-ca"] == ca, "the CA changed")
-    t.check_cluster()
-
-
-def loss_of_all_volumes_needs_a_restore_from_the_bucket(t):
-    directory = t.directory / "bucket"
-    directory.mkdir()
-    with contextlib.closing(versitygw.Gateway(directory, host=node.HOST)) as gateway:
-        gateway.make("backups")
-        keys = " ".join(f"--from-literal={name}={value}" for name, value in buckets.keys().items())
-        t.sh(f"age-keygen -o identity; kubectl create secret generic backup-key --from-file=identity\n"
-             f"kubectl create secret generic bucket-keys {keys}")
-        t.sh(emulated(t, f"{INSTALL},backup.destination=bucket,backup.bucket.credentialsSecret=bucket-keys "
-                         f"--set 'backup.bucket.url=s3://backups/prod?endpoint={gateway.endpoint}' "
-                         '--set "backup.encryptTo={$(age-keygen -y identity)}"'))
-        start_writer_with_client_secret(t)
-        t.check_cluster()
-        with t.writer.paused():
-            guide(t, "helm-backup")
-            files = [path for path in (directory / "data/backups").rglob("*") if path.is_file()]
-            check(any(path.read_bytes().startswith(b"age-encryption") for path in files), f"no encrypted backup in {files}")
-            stop_members(t)
-            t.sh("kubectl delete pvc data-kedge-0 data-kedge-1 data-kedge-2")
-            check("post-upgrade" in t.refusal(upgrade("stopped=false --timeout 2m")), "the members were not started")
-            check_empty_members_refuse_to_bootstrap(t)
-            stop_members(t)
-            t.sh(upgrade("stopped=false,restore.id=first,restore.identitySecret=backup-key --wait"))
-        t.check_cluster()
-
-        # A volume that is lost later gets its data from the cluster, and not from the backup.
-        old = t.voters()["kedge-0"]
-        t.sh("kubectl delete secret backup-key; kubectl delete pvc data-kedge-0 --wait=false; kubectl delete pod kedge-0")
-        t.wait("a new voter", lambda: t.voters().get("kedge-0", old) != old)
-        t.check_cluster()
 
 
 def sync(t):
@@ -349,12 +311,10 @@ def cron_job_takes_a_backup_that_restores(t):
 GROUPS = {
     "guide": [install, ports_require_the_right_certificate, upgrade_restarts_one_member_at_a_time,
               upgrade_and_rollback_refuse_with_a_member_down, drain_and_restart_wait_with_a_member_down, drain_evicts_one_member,
-              lost_volume, scale_up_and_down, unsafe_values_are_refused, backup_and_restore, failed_restore_changes_nothing,
-              reinstall_keeps_the_ca_and_the_data],
+              a_lagging_member_holds_up_restarts, lost_volume, scale_up_and_down, unsafe_values_are_refused, backup_and_restore],
     "argo": [argo_sync_forms_a_cluster, second_argo_sync_changes_nothing, argo_cluster_bootstraps_only_once],
     "plain": [plain_manifests_form_a_cluster, plain_manifests_wait_with_a_member_down, cron_job_takes_a_backup_that_restores],
     "kustomize": [kustomize_forms_a_cluster],
-    "bucket": [loss_of_all_volumes_needs_a_restore_from_the_bucket],
 }
 
 
@@ -371,8 +331,8 @@ def main():
     names = set(sys.argv[1:] or known)
     if not names <= set(known):
         sys.exit(f"unknown scenario {min(names - set(known))}; choose from:\n" + "\n".join(known))
-    if not HELM or not versitygw.is_built() or not all((node.BUILT / name).exists() for name in ("disk", "kedge.tar")):
-        tally.skip_all("needs ./bootstrap helm, tests/interop/build.sh versitygw and tests/node/build machine images")
+    if not HELM or not all((node.BUILT / name).exists() for name in ("disk", "kedge.tar")):
+        tally.skip_all("needs ./bootstrap helm and tests/node/build machine images")
     node.isolate()
     with contextlib.closing(WorkerCluster()) as cluster:
         cluster.start()

@@ -96,6 +96,8 @@ check_restart() {
 }
 
 check() {
+    # A rollback to a stopped revision needs a check only if it drops members, because nothing could remove them later.
+    [ -z "${STOPPED-}" ] || [ -n "$surplus" ] || return 0
     if [ -n "${RESTORE_ATTEMPT-}" ] && [ "$RESTORE_ATTEMPT" != "${FINISHED-}" ]; then
         if [ "$RESTORE_ATTEMPT" != "${ATTEMPT-}" ] && has_pods; then
             refuse "A restore needs a stopped cluster. Set stopped=true, wait until the pods are gone, and try again."
@@ -103,13 +105,13 @@ check() {
         return
     fi
     [ "${INSTALLED%%,*}" = "${MEMBERS%%,*}" ] || refuse "Turning TLS on or off changes the peer URLs, which only a restore can do."
-    check_certificates
+    [ -n "${STOPPED-}" ] || check_certificates
     # The Service may still route to a member that has just failed.
     if list=$(kedgectl member list || kedgectl member list || kedgectl member list); then
         # shellcheck disable=SC2086 # one argument per member
         refuse_members_except $wanted $surplus
         shrink
-        check_restart
+        [ -n "${STOPPED-}" ] || check_restart
     elif [ -n "$surplus" ]; then
         refuse "The cluster does not respond, so no member can be removed. Keep replicas as it is until the cluster is back."
     else
@@ -117,10 +119,16 @@ check() {
     fi
 }
 
+has_pod() {
+    host=${1#*://}
+    getent hosts "${host%:*}" >/dev/null
+}
+
+# Helm does not delete the Job of a failed upgrade. It must not add members that a later revision does not run.
 grow() {
     for member in $wanted; do
         while read_list && ! id_of "$member" >/dev/null; do
-            kedgectl member add "${member%%=*}" --learner --peer-urls "${member#*=}" || sleep 1
+            { has_pod "$member" && kedgectl member add "${member%%=*}" --learner --peer-urls "${member#*=}"; } || sleep 1
         done
         while read_list && ! is_voter "$member"; do
             if ! id_of "$member" >/dev/null; then

@@ -14,20 +14,34 @@ if [ "${RESTORE_TOKEN%-*}" != "$RESTORE_ID" ] || [ "${FINISHED-none}" = "${ATTEM
     exit 0
 fi
 
+# The restore may have finished although Helm timed out. A volume that was lost since then is filled by the cluster.
+has_lost_its_volume() {
+    [ ! -e data ] && ETCDCTL_ENDPOINTS=$CLUSTER_ENDPOINT kedgectl member list 2>/dev/null | grep -qF ", started, $POD_NAME, "
+}
+
+is_added() {
+    kedgectl member list 2>/dev/null | grep -F ", $PEER_URL," | grep -q ', unstarted, .*, true$'
+}
+
 # Process 1 ignores a signal that it does not handle, so a deleted pod would stay for its whole grace period.
 trap 'exit 1' TERM
 rm -rf restoring
-if [ "${POD_NAME##*-}" = 0 ]; then
+if has_lost_its_volume || has_lost_its_volume; then # the Service may still route to this member's last pod
+    mkdir restoring
+elif [ "${POD_NAME##*-}" = 0 ]; then
     kedgeutl snapshot restore "$@" --data-dir restoring --name "$POD_NAME" --bump-revision=auto \
         --initial-cluster "$POD_NAME=$PEER_URL" --initial-advertise-peer-urls "$PEER_URL" --initial-cluster-token "$RESTORE_TOKEN"
 else
     # If the restore fails, this member's data must stay in place.
     echo "Waiting until the restored cluster has added $POD_NAME."
-    until kedgectl member list 2>/dev/null | grep -F ", $PEER_URL," | grep -q ', unstarted, .*, true$'; do sleep 1; done
+    until is_added || has_lost_its_volume; do sleep 1; done
     mkdir restoring
 fi
 echo "$RESTORE_TOKEN" >restoring/restored-as
-sync restoring/restored-as restoring
+# start.sh reads these two.
+touch restoring/restore-unfinished
+echo "$RESTORE_TOKEN" >>restores
+sync restoring/restored-as restoring restores
 
 trap '' TERM
 [ ! -e data ] || mv -T data "data.before-$RESTORE_TOKEN"

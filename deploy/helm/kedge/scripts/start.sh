@@ -4,6 +4,36 @@
 # The permission to bootstrap ends when the ConfigMap NAME-finished changes (templates/bootstrap.yaml).
 [ "$FINISHED" = "$FINISHED_BEFORE" ] || export ETCD_INITIAL_CLUSTER_STATE=existing
 
+refuse() {
+    printf '%s\n' "$@"
+    exit 1
+}
+
+has_all_members() {
+    [ "$(kedgectl member list 2>/dev/null | grep -c ', false$')" -ge "$(echo "$ETCD_INITIAL_CLUSTER" | tr , ' ' | wc -w)" ]
+}
+
+# Members with data from before a restore and members with data from after it would serve as two clusters behind one Service.
+# Until all have joined, a restored member therefore starts only while restore.sh holds back the others.
+unfinished=$VOLUME/data/restore-unfinished
+if [ -e "$unfinished" ]; then
+    token=$(cat "$VOLUME/data/restored-as")
+    if [ "$token" != "$FINISHED_TOKEN" ] && { [ "$token" != "$RESTORE_TOKEN" ] || [ "${token%-*}" != "$RESTORE_ID" ]; }; then
+        advice="with a new restore.id"
+        [ "$token" != "$RESTORE_TOKEN" ] || advice="with that restore's values"
+        refuse "$POD_NAME has data from the restore ${token%-*}, which did not finish. Stop the cluster, and start it $advice." \
+            "If the other members serve the old data and you want to keep that, delete this pod and its claim instead."
+    fi
+    # Helm may have timed out, so the member does not rely on its record.
+    { until has_all_members; do sleep 2; done && rm "$unfinished" && sync "$VOLUME/data"; } &
+fi
+# A restore with fewer replicas leaves the other volumes as they were. The first member takes part in every restore.
+if [ -n "$FINISHED_TOKEN" ] && [ "${POD_NAME##*-}" != 0 ] && ! grep -qsxF -e "$FINISHED_TOKEN" "$VOLUME/restores"; then
+    [ ! -e "$VOLUME/data/member" ] || refuse "$POD_NAME has data from before the restore ${FINISHED_TOKEN%-*}." \
+        "Delete this pod and its claim, so that the member joins the restored cluster."
+    echo "$FINISHED_TOKEN" >>"$VOLUME/restores" && sync "$VOLUME/restores" "$VOLUME" || exit
+fi
+
 # kedge exits if the cluster has not added it yet, and Helm 4 fails an upgrade as soon as a pod is in CrashLoopBackOff.
 if [ "$ETCD_INITIAL_CLUSTER_STATE" = existing ] && [ ! -e "$VOLUME/data" ]; then
     trap 'exit 1' TERM # process 1 ignores a signal that it does not handle

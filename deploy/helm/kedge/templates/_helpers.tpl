@@ -72,16 +72,38 @@ labels:
 {{- dig "metadata" "annotations" "kedge/installed" "{}" $set -}}
 {{- end -}}
 
+{{/* The data of one of the ConfigMaps in templates/bootstrap.yaml, as JSON. The argument is (list ROOT NAME_SUFFIX). */}}
+{{- define "kedge.record" -}}
+{{- $ := first . -}}
+{{- lookup "v1" "ConfigMap" $.Release.Namespace (print (include "kedge.name" $) (last .)) | dig "data" dict | toJson -}}
+{{- end -}}
+
+{{/* The source of each restore.id that this release has used, as JSON. */}}
+{{- define "kedge.earlierRestores" -}}
+{{- with include "kedge.installed" . | fromJson -}}
+{{- merge .restores (include "kedge.record" (list $ "-restores") | fromJson | dig "RESTORES" "{}" | fromJson) | toJson -}}
+{{- else -}}
+{}
+{{- end -}}
+{{- end -}}
+
+{{/* The same, with the restore that this revision starts. */}}
+{{- define "kedge.restores" -}}
+{{- $restores := include "kedge.earlierRestores" . | fromJson -}}
+{{- if include "kedge.restoring" . }}{{ $_ := set $restores (include "kedge.text" .Values.restore.id) (include "kedge.restoreSource" .) }}{{ end -}}
+{{- toJson $restores -}}
+{{- end -}}
+
 {{/* Not empty if this install or upgrade starts a restore. */}}
 {{- define "kedge.restoring" -}}
 {{- $id := include "kedge.text" .Values.restore.id -}}
-{{- $earlier := include "kedge.installed" . | fromJson | dig "restores" dict -}}
+{{- $earlier := include "kedge.earlierRestores" . | fromJson -}}
 {{- if and $id (not .Values.stopped) (not (hasKey $earlier $id)) }}true{{ end -}}
 {{- end -}}
 
 {{/* The last bootstrap or restore that finished. It is empty without access to the cluster. */}}
 {{- define "kedge.finished" -}}
-{{- lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-finished" (include "kedge.name" .)) | dig "data" "FINISHED" "" -}}
+{{- include "kedge.record" (list . "-finished") | fromJson | dig "FINISHED" "" -}}
 {{- end -}}
 
 {{/* Identifies the bootstrap or restore that this revision starts. Without access to the cluster, only restore.id changes it. */}}
@@ -215,6 +237,9 @@ template:
           # The check runs before the change is applied, so the ConfigMaps still describe the installed release.
           - name: INSTALLED
             valueFrom: {configMapKeyRef: {name: {{ $name }}, key: ETCD_INITIAL_CLUSTER, optional: true}}
+          {{- if $.Values.stopped }}
+          - {name: STOPPED, value: "true"}
+          {{- end }}
           {{- if and (include "kedge.restoring" $) (not (include "kedge.installed" $ | fromJson)) }}
           # This restore is new unless it is the one that was last started or finished.
           - {name: RESTORE_ATTEMPT, value: {{ include "kedge.attempt" $ | quote }}}

@@ -7,25 +7,47 @@ Members start with --initial-cluster-state=existing, so empty volumes never beco
 Argo CD renders every sync as an install, and runs both hooks each time. NAME-finished outlives a sync, so the permission stays revoked.
 It also outlives `helm uninstall`. A later install therefore records in FINISHED_BEFORE which value it has found there.
 Neither hook runs in a rollback, which must not repeat a restore.
+
+A third hook, NAME-restores, records each restore.id that was used. The StatefulSet has the same record, but a rollback resets it.
 */ -}}
 {{- $restoring := include "kedge.restoring" . }}
+{{- $id := include "kedge.text" .Values.restore.id }}
+{{- $finished := include "kedge.finished" . }}
+{{- /* The restore that an earlier revision started and did not finish, if there is one. */}}
+{{- $pending := include "kedge.record" (list . "-bootstrap") | fromJson }}
+{{- if or .Release.IsInstall (not $pending.RESTORE_TOKEN) (eq (get $pending "ATTEMPT") $finished) }}{{ $pending = dict }}{{ end }}
+{{- $attempt := "" }}
+{{- $token := "" }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "kedge.metadata" (list . "-bootstrap") | nindent 2 }}
 {{- if or $restoring (and .Release.IsInstall .Values.bootstrap) }}
+  {{- $attempt = include "kedge.attempt" . }}
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation
 data:
   {{- if $restoring }}
-  RESTORE_TOKEN: "{{ include "kedge.text" .Values.restore.id }}-{{ .Release.Revision }}"
-  ATTEMPT: {{ include "kedge.attempt" . | quote }}
+  {{- $token = printf "%s-%d" $id .Release.Revision }}
+  RESTORE_TOKEN: {{ quote $token }}
+  ATTEMPT: {{ quote $attempt }}
   {{- else }}
   ETCD_INITIAL_CLUSTER_STATE: new
-  FINISHED_BEFORE: {{ include "kedge.finished" . | quote }}
+  FINISHED_BEFORE: {{ quote $finished }}
   {{- end }}
-{{- if not .Values.stopped }}
+{{- else }}
+  # This revision starts nothing. Its hook deletes the permission, which an attempt that timed out has left in force.
+  annotations:
+    helm.sh/hook: pre-install,{{ if not .Values.stopped }}post-upgrade,post-rollback,{{ end }}post-delete
+    helm.sh/hook-weight: "1"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- if and $pending (eq (regexReplaceAll "-[0-9]+$" (get $pending "RESTORE_TOKEN") "") $id) }}
+  {{- $attempt = $pending.ATTEMPT }}
+  {{- $token = $pending.RESTORE_TOKEN }}
+  {{- end }}
+{{- end }}
+{{- if and $attempt (not .Values.stopped) }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -36,12 +58,20 @@ metadata:
     helm.sh/hook-weight: "1"
     helm.sh/hook-delete-policy: before-hook-creation
 data:
-  FINISHED: {{ include "kedge.attempt" . | quote }}
+  FINISHED: {{ quote $attempt }}
+  {{- with $token }}
+  FINISHED_TOKEN: {{ quote . }}
+  {{- end }}
 {{- end }}
-{{- else }}
-  # This revision starts nothing. Its hook deletes the permission, which an attempt that timed out has left in force.
+{{- if or $restoring .Release.IsInstall }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "kedge.metadata" (list . "-restores") | nindent 2 }}
   annotations:
-    helm.sh/hook: pre-install,{{ if not .Values.stopped }}post-upgrade,post-rollback,{{ end }}post-delete
-    helm.sh/hook-weight: "1"
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation
+data:
+  RESTORES: {{ include "kedge.restores" . | quote }}
 {{- end }}

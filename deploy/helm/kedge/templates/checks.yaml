@@ -62,12 +62,12 @@
 {{- if and $restoring $running }}
 {{- fail "a restore needs a stopped cluster: upgrade with stopped=true, wait until the pods are gone, and try again" }}
 {{- end }}
-{{- $source := get $installed.restores (include "kedge.text" $restore.id) }}
+{{- $source := get (include "kedge.earlierRestores" . | fromJson) (include "kedge.text" $restore.id) }}
 {{- if and $source (ne $source (include "kedge.restoreSource" .)) }}
 {{- fail "the restore values have changed, but restore.id has not: choose a new restore.id to restore again" }}
 {{- end }}
 {{- if and (not $restoring) (lt (int .Values.replicas) (int $installed.replicas)) (or .Values.stopped (not $running)) }}
-{{- fail "replicas cannot be lowered while the cluster is stopped, except in a restore: start it first" }}
+{{- fail (printf "replicas cannot be lowered while the cluster is stopped, except in a restore: keep replicas=%d until it runs" (int $installed.replicas)) }}
 {{- end }}
 {{- if and (not $restoring) (ne (eq $installed.tls "none") (eq .Values.tls.source "none")) }}
 {{- fail "turning TLS on or off changes the members' peer URLs, which only a restore can do" }}

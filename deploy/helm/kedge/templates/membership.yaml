@@ -7,21 +7,21 @@ data:
   ETCD_INITIAL_CLUSTER: {{ include "kedge.members" . | quote }}
   ETCD_INITIAL_CLUSTER_STATE: existing
   ETCD_INITIAL_CLUSTER_TOKEN: {{ include "kedge.job" . | quote }}
-{{- if not .Values.stopped }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
   {{- include "kedge.metadata" (list . "-check") | nindent 2 }}
   annotations:
-    {{- /* A restore replaces the membership, and checks.yaml has seen that the installed cluster is stopped. */}}
-    {{- $checked := and (include "kedge.restoring" .) (include "kedge.installed" . | fromJson) }}
+    {{- /* checks.yaml covers an upgrade that stops the cluster or restores it. A rollback renders nothing again, so it needs the Job. */}}
+    {{- $checked := or .Values.stopped (and (include "kedge.restoring" .) (include "kedge.installed" . | fromJson)) }}
     helm.sh/hook: {{ if not $checked }}pre-upgrade,{{ end }}pre-rollback
     helm.sh/hook-weight: "-1"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   {{- include "kedge.membersJob" (list . "check") | nindent 2 }}
+{{- if not .Values.stopped }}
 {{- $grow := include "kedge.membersJob" (list . "grow") }}
 ---
 # This is not a hook: `helm --wait` runs hooks after all pods are ready, and a new pod needs this Job to become ready.

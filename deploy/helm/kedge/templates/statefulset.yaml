@@ -7,8 +7,7 @@
 {{- $backup := .Values.backup }}
 {{- $restore := .Values.restore }}
 {{- $restoreID := include "kedge.text" $restore.id }}
-{{- $restores := include "kedge.installed" . | fromJson | dig "restores" dict }}
-{{- if include "kedge.restoring" . }}{{ $_ := set $restores $restoreID (include "kedge.restoreSource" .) }}{{ end }}
+{{- $restores := include "kedge.restores" . | fromJson }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -95,6 +94,7 @@ spec:
             - {name: RESTORE_ID, value: {{ quote $restoreID }}}
             - {name: PEER_URL, value: {{ quote $peerURL }}}
             - {name: VOLUME, value: /var/lib/kedge}
+            - {name: CLUSTER_ENDPOINT, value: {{ include "kedge.endpoint" . | quote }}}
             - {name: TMPDIR, value: /var/lib/kedge}
             {{- include "kedge.clientEnv" (list . (include "kedge.url" (list . (printf "%s-0" $name) 2379))) | nindent 12 }}
             {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
@@ -167,6 +167,9 @@ spec:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: VOLUME, value: /var/lib/kedge}
+            {{- with $restoreID }}
+            - {name: RESTORE_ID, value: {{ quote . }}}
+            {{- end }}
             - {name: CLUSTER_ENDPOINT, value: {{ include "kedge.endpoint" . | quote }}}
             - {name: READY_DOMAIN, value: {{ $name }}-ready.{{ .Release.Namespace }}.svc}
             {{- include "kedge.clientEnv" (list . $clientURL) | nindent 12 }}
