@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
 import yaml
-from node import HOST, PROGRAMS, ROOT, Node, run
+from node import HOST, PROGRAMS, QUIET_KUBELET, ROOT, Node, run
 
 # isort: split
 import buckets
@@ -26,7 +26,10 @@ WRITES = "/api/v1/namespaces/default/configmaps"
 KUBEADM = {"apiVersion": "kubeadm.k8s.io/v1beta4"}
 # The nodes are small and slow, and lack the kernel's configuration file and the control plane's images.
 NODE = {"nodeRegistration": {"ignorePreflightErrors": ["NumCPU", "Mem", "SystemVerification"], "imagePullPolicy": "Never"},
-        "timeouts": dict.fromkeys(("kubernetesAPICall", "etcdAPICall", "tlsBootstrap", "kubeletHealthCheck"), "10m")}
+        "timeouts": dict.fromkeys(("kubernetesAPICall", "etcdAPICall", "tlsBootstrap", "kubeletHealthCheck"), "10m"),
+        "patches": {"directory": "/patches"}}
+# kubeadm probes etcd every second, which takes much of an emulated CPU.
+PROBES = {"spec": {"containers": [{"name": "etcd", "readinessProbe": {"periodSeconds": 30}, "livenessProbe": {"periodSeconds": 60}}]}}
 
 
 def merged(base, change):
@@ -67,7 +70,8 @@ class HostPlane(control_plane.ControlPlane):
     def start(self, wait=600):
         self.nodes[0].fetch("/etc", "kubernetes", self.folder)
         self.run_pod("kube-apiserver", "--bind-address=0.0.0.0", f"--token-auth-file={self.path('tokens.csv')}",
-                     "--etcd-healthcheck-timeout=60s", "--etcd-readycheck-timeout=60s",
+                     "--etcd-healthcheck-timeout=60s", "--etcd-readycheck-timeout=60s", "--etcd-count-metric-poll-period=0",
+                     "--etcd-db-metric-poll-interval=0", "--feature-gates=SizeBasedListCostEstimate=false",
                      "--etcd-servers=" + ",".join(f"https://{node.address}:2379" for node in self.nodes))
         server = self.processes["kube-apiserver"]
         wait_for("kube-apiserver", lambda: server.poll() is not None or self.ready(), wait, 2)
@@ -77,7 +81,7 @@ class HostPlane(control_plane.ControlPlane):
 
 
 class Writer(threading.Thread):
-    """Creates two ConfigMaps a second through kube-apiserver, and remembers those that were acknowledged."""
+    """Creates a ConfigMap every two seconds through kube-apiserver, and remembers those that were acknowledged."""
 
     def __init__(self, plane):
         super().__init__(daemon=True)
@@ -86,7 +90,7 @@ class Writer(threading.Thread):
         self.start()
 
     def run(self):
-        while not self.stopping.wait(0.5):
+        while not self.stopping.wait(2):
             with self.lock:
                 name, begun = f"write-{len(self.acknowledged)}", time.monotonic()
                 try:
@@ -140,6 +144,7 @@ class Cluster:
             first.load_image(image)
         for name in ("kedgectl", "kedgeutl"):
             first.write(f"/usr/local/bin/{name}", (ROOT / "build/static" / name).read_bytes(), "755")
+        first.write("/patches/etcd.json", json.dumps(PROBES))
         first.copy_disk_to(*others)
         self.everywhere(start)
 
@@ -148,15 +153,24 @@ class Cluster:
         variables = buckets.keys() | {"AWS_ENDPOINT_URL": self.bucket.endpoint, "ETCDCTL_COMMAND_TIMEOUT": "60s",
                                       "ETCDCTL_DIAL_TIMEOUT": "30s"}
         exports = "".join(f"export {name}={value}\n" for name, value in variables.items())
-        return node.run(f"{exports}{self.guide['variables']}exec 2>&1\n{script}", timeout=1200)
+        patched = 'kubeadm() { [ "$1" != upgrade ] || set -- "$@" --patches /patches; command kubeadm "$@"; }\n'
+        return node.run(f"{exports}{patched}{self.guide['variables']}exec 2>&1\n{script}", timeout=1200)
 
     def follow(self, node, block):
         return self.shell(node, self.guide[block])
 
+    def refusal(self, node, block):
+        """Returns the output of a block that must fail."""
+        output = self.shell(node, f"({self.guide[block]}) || echo refused")
+        check(output.endswith("refused\n"), f"the block {block} succeeded:\n{output}")
+        return output
+
     def init(self, settings):
         first = self.nodes[0]
-        # Emulated members stall for longer than the default election timeout.
-        timing = [{"name": "heartbeat-interval", "value": "500"}, {"name": "election-timeout", "value": "5000"}]
+        # Emulated members stall for longer than the default election timeout. etcd would log nearly every request as slow.
+        flags = {"heartbeat-interval": "1500", "election-timeout": "15000", "warning-apply-duration": "10s",
+                 "warning-unary-request-duration": "10s"}
+        timing = [{"name": name, "value": value} for name, value in flags.items()]
         cluster = KUBEADM | {"kind": "ClusterConfiguration", "controlPlaneEndpoint": f"{HOST}:6443", "encryptionAlgorithm": "ECDSA-P256",
                              "kubernetesVersion": run(PROGRAMS / "kubeadm", "version", "-o", "short").strip(),
                              "imageRepository": "missing.example.org", "etcd": {"local": {"extraArgs": timing}},
@@ -164,8 +178,7 @@ class Cluster:
         first.write("kubeadm.yaml", yaml.safe_dump_all([
             merged(cluster, settings),
             KUBEADM | NODE | {"kind": "InitConfiguration", "skipPhases": ["wait-control-plane", "addon"]},
-            {"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", "cgroupDriver": "cgroupfs",
-             "nodeStatusUpdateFrequency": "1m", "syncFrequency": "5m", "localStorageCapacityIsolation": False}]))
+            QUIET_KUBELET]))
         with ThreadPoolExecutor() as pool:
             init = pool.submit(self.follow, first, "init")
             wait_for("the first member", lambda: init.done() or "ok" in first.run("curl -s 127.0.0.1:2381/readyz || :"), 900, 5)

@@ -72,7 +72,12 @@ def upgrade_and_schedule_backups(cluster):
         check_equal("the image", pod["spec"]["containers"][0]["image"], "registry.example.org/etcd:3.7.5-1")
     verify(cluster, "kedge", "kedge", "kedge")
     cluster.follow(cluster.nodes[0], "verify")
-    wait_for("a scheduled backup", lambda: cluster.shell(cluster.nodes[0], "kedgectl backup list").count("good") >= 2, 300, 10)
+
+    def good_backups():
+        return {line.split()[0] for line in cluster.shell(cluster.nodes[0], "kedgectl backup list").splitlines() if "good" in line}
+
+    first = good_backups()
+    wait_for("the next scheduled backup", lambda: good_backups() - first, 300, 10)
 
 
 def lose_a_disk_then_reset_and_join(cluster):
@@ -83,6 +88,10 @@ def lose_a_disk_then_reset_and_join(cluster):
     check_equal("the member's data", node.run("find /var/lib/etcd -name '*.wal'"), "")
     refusal = cluster.shell(first, cluster.guide["apply"].replace("--wait", "").strip() + " || echo refused")
     check("not safe to stop" in refusal and refusal.endswith("refused\n"), refusal)
+    manifest = first.run("cat /etc/kubernetes/manifests/etcd.yaml")
+    for block in ("move", "roll-back"):
+        check("unhealthy" in cluster.refusal(first, block), f"the block {block} failed for another reason")
+    check_equal("the manifest", first.run("cat /etc/kubernetes/manifests/etcd.yaml"), manifest)
     cluster.follow(node, "reset")
     check_equal("members after the reset", len(cluster.members()), 2)
     cluster.shell(first, f"kubectl delete node {node.name}")
@@ -126,11 +135,17 @@ def restore_after_a_mistake(cluster):
         archived = f"kedgeutl snapshot restore s3://my-bucket/prod --at {moment} --dry-run && echo restorable || :"
         wait_for("the WAL archive", lambda: cluster.shell(cluster.nodes[0], archived).endswith("restorable\n"), 300, 10)
         cluster.plane.stop()
-        cluster.everywhere(lambda node: cluster.follow(node, "stop-all"))
         restore = re.sub(r"--at \S+", f"--at {moment}", cluster.guide["restore"])
+        check("stopped/etcd.yaml" in cluster.refusal(cluster.nodes[0], "restore"), "the restore did not ask for a stopped member")
+        cluster.everywhere(lambda node: cluster.follow(node, "stop-all"))
+        # One operator repeats the steps, and another node has lost its data.
+        cluster.follow(cluster.nodes[0], "stop-all")
+        cluster.shell(cluster.nodes[0], restore)
+        cluster.nodes[1].run("rm -r /var/lib/etcd")
         outputs = cluster.everywhere(lambda node: cluster.shell(node, restore))
         check(len({re.search(r"Fingerprint: (\w+)", output)[1] for output in outputs}) == 1, outputs)
         cluster.everywhere(lambda node: cluster.follow(node, "start-all"))
+        cluster.follow(cluster.nodes[0], "start-all")
         cluster.follow(cluster.nodes[0], "wait")
         cluster.plane.start()
     verify(cluster, "kedge", "kedge", "kedge")
@@ -141,6 +156,7 @@ def roll_back_to_etcd(cluster):
     cluster.configure(UPSTREAM)
     for done, node in enumerate(cluster.nodes, 1):
         cluster.follow(node, "roll-back")
+        check("does not run kedge" in cluster.refusal(node, "roll-back"), "a repeated rollback failed for another reason")
         verify(cluster, *["etcd"] * done, *["kedge"] * (3 - done))
 
 

@@ -22,6 +22,13 @@ BUILT = ROOT / "build/node"
 PROGRAMS = BUILT / "kubernetes/bin"
 HOST = "10.0.0.254"
 SPAWNER = ThreadPoolExecutor(1)  # a parent death signal comes when the parent's thread ends
+# These settings turn off periodic work, which would take the CPU from the pods.
+QUIET_KUBELET = {
+    "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", "cgroupDriver": "cgroupfs", "cgroupsPerQOS": False,
+    "syncFrequency": "10m", "nodeStatusUpdateFrequency": "1m", "nodeLeaseDurationSeconds": 600, "volumeStatsAggPeriod": "-1s",
+    "cpuManagerReconcilePeriod": "10m", "containerLogMonitorInterval": "10m", "localStorageCapacityIsolation": False,
+    "evictionHard": {}, "enforceNodeAllocatable": ["none"], "makeIPTablesUtilChains": False, "runtimeRequestTimeout": "10m",
+}
 
 
 def run(*argv, stdin=b"", timeout=600, **how):
@@ -65,7 +72,7 @@ class Node:
         # Mitigations, audit and watchdogs only cost time under emulation. Go programs sleep for microseconds, and coarse timers
         # save two thirds of the context switches.
         kernel = (f"root=/dev/nvme0n1 rw console=ttyS0 quiet mitigations=off audit=0 nowatchdog apparmor=0 init_on_alloc=0 tsc=reliable "
-                  "highres=off cryptomgr.notests systemd.default_timeout_start_sec=600 "
+                  "highres=off cryptomgr.notests systemd.default_timeout_start_sec=600 systemd.setenv=GOGC=400 "
                   f"systemd.hostname={self.name} node_address={self.address}")
         with open(self.directory / "console", "ab") as console:
             self.process = spawn(
@@ -104,6 +111,8 @@ class Node:
     def copy_disk_to(self, *others):
         """Saves the other machines the slow import of images. It powers this one off."""
         self.run("systemctl stop containerd && sync")
+        self.process.terminate()  # unlike SIGKILL, this lets QEMU write the disk's cached tables
+        self.process.wait()
         self.power_off()
         for other in others:
             shutil.copy(self.directory / "disk", other.directory)
@@ -117,4 +126,5 @@ class Node:
 
     def close(self):
         self.power_off()
+        run("ip", "link", "delete", f"tap{self.number}")
         shutil.rmtree(self.directory)

@@ -7,7 +7,7 @@ which can reach pods and Services by their DNS names.
 import json
 from pathlib import Path
 
-from node import HOST, PROGRAMS, Node, run, spawn
+from node import HOST, PROGRAMS, QUIET_KUBELET, Node, run, spawn
 
 # isort: split
 from cluster import Cluster
@@ -17,15 +17,10 @@ from tally import wait_for
 PODS, SERVICES = "10.244.0.0/24", "10.96.0.0/24"
 CONTROLLERS = ("statefulset,job,cronjob,disruption,endpointslice,serviceaccount,namespace,garbagecollector,persistentvolume-binder,"
                "pvc-protection")
-KUBELET = {
-    "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
-    "cgroupDriver": "cgroupfs", "clusterDNS": [HOST], "clusterDomain": "cluster.local",
+KUBELET = QUIET_KUBELET | {
+    "clusterDNS": [HOST], "clusterDomain": "cluster.local",
     # Only the test's own network namespace can reach the kubelet.
     "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}}, "authorization": {"mode": "AlwaysAllow"},
-    # The rest turns off periodic work, which would take the CPU from the pods.
-    "syncFrequency": "10m", "nodeStatusUpdateFrequency": "1m", "nodeLeaseDurationSeconds": 600, "volumeStatsAggPeriod": "-1s",
-    "cpuManagerReconcilePeriod": "10m", "containerLogMonitorInterval": "10m", "localStorageCapacityIsolation": False,
-    "evictionHard": {}, "enforceNodeAllocatable": [], "makeIPTablesUtilChains": False, "runtimeRequestTimeout": "10m",
 }
 NETWORK = {
     "cniVersion": "1.0.0", "name": "pods", "type": "bridge", "isDefaultGateway": True, "hairpinMode": True,
