@@ -1,4 +1,4 @@
-"""A restricted namespace of a WorkerCluster, as its user sees it: a shell with helm and kubectl, and a client of the kedge in it."""
+"""A namespace of a WorkerCluster, as its user sees it: a shell with helm and kubectl, and a client of the kedge in it."""
 
 import itertools
 import json
@@ -53,6 +53,9 @@ class Writer(threading.Thread):
 
 
 class Tenant:
+    LEVEL = "restricted"
+    PEER_SERVICE = "kedge-peers"
+
     def __init__(self, cluster, namespace):
         self.cluster, self.namespace, self.api = cluster, namespace, f"/api/v1/namespaces/{namespace}"
         self.directory = Path(cluster.path(namespace))
@@ -62,7 +65,7 @@ class Tenant:
         kubeconfig["contexts"][0]["context"]["namespace"] = namespace
         self.env = {"PATH": f"{PROGRAMS}:{Path(HELM).parent}:{os.environ['PATH']}", "HOME": str(self.directory),
                     "KUBECONFIG": self.write("kubeconfig", kubeconfig)}
-        labels = {"pod-security.kubernetes.io/enforce": "restricted"}
+        labels = {"pod-security.kubernetes.io/enforce": self.LEVEL}
         cluster.post("/api/v1/namespaces", {"metadata": {"name": namespace, "labels": labels}})
         self.wait("the service account", lambda: self.objects("serviceaccounts"))
 
@@ -103,7 +106,7 @@ class Tenant:
 
     def endpoint(self, member=None):
         """A member's endpoint, or else the Service's."""
-        return f"{f'{member}.kedge-peers' if member else 'kedge'}.{self.namespace}.svc:2379"
+        return f"{f'{member}.{self.PEER_SERVICE}' if member else 'kedge'}.{self.namespace}.svc:2379"
 
     def start_writer(self, certificates=None):
         """certificates: the paths of the CA, the client's certificate and its key."""
