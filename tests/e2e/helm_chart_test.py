@@ -139,6 +139,26 @@ def test_a_finished_restore_is_recorded():
     check("kedge-finished" not in named(render("stopped=true"), "ConfigMap"), "a stopped cluster cannot finish anything")
 
 
+def test_members_keep_starting_after_a_restore_by_an_earlier_chart():
+    """Its volumes have no list of restores, and its record has no token. Each member restarts before this chart replaces the record."""
+    objects = render("bootstrap=false,restore.id=first,restore.from=s3://b/p")
+    maps = {name: thing["data"] for name, thing in named(objects, "ConfigMap").items()}
+    command = [word.replace("exec kedge", "exec true") for word in pod(objects)["containers"][0]["command"]]
+    recorded = maps["kedge-finished"]
+
+    def starts(*records, restored_as=""):
+        with tempfile.TemporaryDirectory() as volume:
+            os.makedirs(f"{volume}/data/member")
+            with open(f"{volume}/data/restored-as", "w") as f:
+                f.write(restored_as)
+            env = maps["kedge"] | maps["kedge-bootstrap"] | {"VOLUME": volume, "POD_NAME": "kedge-1", "RESTORE_ID": "first"}
+            return [programs.run(*command, env=programs.environment(**env | record)).status == 0 for record in records]
+
+    check_equal("a member that joined later", starts({"FINISHED": recorded["FINISHED"]}, recorded), [True, True])
+    check_equal("after a timeout", starts({"FINISHED": "older"}, recorded, restored_as=recorded["FINISHED_TOKEN"]), [True, True])
+    check_equal("a volume from before the restore", starts(recorded), [False])
+
+
 def test_the_ca_is_kept_and_checked():
     objects = render("tls.source=helm")
     secrets = named(objects, "Secret")

@@ -13,11 +13,15 @@ has_all_members() {
     [ "$(kedgectl member list 2>/dev/null | grep -c ', false$')" -ge "$(echo "$ETCD_INITIAL_CLUSTER" | tr , ' ' | wc -w)" ]
 }
 
+record_restore() {
+    echo "$1" >>"$VOLUME/restores" && sync "$VOLUME/restores" "$VOLUME" || exit
+}
+
 # Members with data from before a restore and members with data from after it would serve as two clusters behind one Service.
 # Until all have joined, a restored member therefore starts only while restore.sh holds back the others.
 unfinished=$VOLUME/data/restore-unfinished
+token=$(cat "$VOLUME/data/restored-as" 2>/dev/null)
 if [ -e "$unfinished" ]; then
-    token=$(cat "$VOLUME/data/restored-as")
     if [ "$token" != "$FINISHED_TOKEN" ] && { [ "$token" != "$RESTORE_TOKEN" ] || [ "${token%-*}" != "$RESTORE_ID" ]; }; then
         advice="with a new restore.id"
         [ "$token" != "$RESTORE_TOKEN" ] || advice="with that restore's values"
@@ -27,11 +31,15 @@ if [ -e "$unfinished" ]; then
     # Helm may have timed out, so the member does not rely on its record.
     { until has_all_members; do sleep 2; done && rm "$unfinished" && sync "$VOLUME/data"; } &
 fi
+# Earlier charts did not record a restore on the volume. The rollout of this chart does so before FINISHED_TOKEN appears.
+if [ -n "$RESTORE_TOKEN" ] && [ -z "$FINISHED_TOKEN" ] && { [ "$FINISHED" = "$ATTEMPT" ] || [ "$token" = "$RESTORE_TOKEN" ]; }; then
+    record_restore "$RESTORE_TOKEN"
+fi
 # A restore with fewer replicas leaves the other volumes as they were. The first member takes part in every restore.
 if [ -n "$FINISHED_TOKEN" ] && [ "${POD_NAME##*-}" != 0 ] && ! grep -qsxF -e "$FINISHED_TOKEN" "$VOLUME/restores"; then
     [ ! -e "$VOLUME/data/member" ] || refuse "$POD_NAME has data from before the restore ${FINISHED_TOKEN%-*}." \
         "Delete this pod and its claim, so that the member joins the restored cluster."
-    echo "$FINISHED_TOKEN" >>"$VOLUME/restores" && sync "$VOLUME/restores" "$VOLUME" || exit
+    record_restore "$FINISHED_TOKEN"
 fi
 
 # kedge exits if the cluster has not added it yet, and Helm 4 fails an upgrade as soon as a pod is in CrashLoopBackOff.
