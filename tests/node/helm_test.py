@@ -27,7 +27,6 @@ from tally import check, check_equal
 
 CHART = "deploy/helm/kedge"
 IMAGE = "image.repository=registry.example.com/kedge,image.tag=latest"
-INSTALL = f"helm install kedge {CHART} --wait --timeout 20m --set {IMAGE}"
 MEMBER_LABELS = "app.kubernetes.io/component=member"
 PROBES = {"startup": {"periodSeconds": 10, "timeoutSeconds": 30}, "liveness": {"periodSeconds": 60, "timeoutSeconds": 30},
           "readiness": {"periodSeconds": 10, "timeoutSeconds": 30}}
