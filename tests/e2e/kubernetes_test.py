@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """What deploy/kubernetes/ describes, run as processes: the StatefulSet's members with their probes, the CronJob's and the Jobs'
-own scripts, and the kubectl commands of docs/guides/kubernetes.md and docs/guides/backup.md from the pages (kubernetes.py stands in for
+own scripts, and the kubectl commands of kubernetes.md, backup.md and restore.md from those guides (kubernetes.py stands in for
 Kubernetes)."""
 
 import os
@@ -168,6 +168,7 @@ def test_the_pages_begin_a_cluster_save_it_and_restore_it(c):
     c.ctl(0, "put", "kept", "yes")
     # The page's restore is of the page's backup: what comes between the two is lost.
     c.page("backup.md")
+    c.page("restore.md")
     assert c.ctl(1, "get", "kept", "--print-value-only") == "yes\n"
     left = os.listdir(c.claim("data-kedge-2"))
     assert left == ["data"], left

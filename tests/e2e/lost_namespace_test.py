@@ -77,7 +77,7 @@ def kubectl(plane, command):
 
 
 def bring_back(plane, place, moment):
-    """As docs/guides/backup.md has it."""
+    """As docs/guides/restore.md has it."""
     port = free_port()
     store = types.SimpleNamespace(scheme="http", identity=(), members=[types.SimpleNamespace(endpoint=f"127.0.0.1:{port}")])
     opened = programs.begin(programs.KEDGEUTL, "open", place, f"--at={moment}", f"--listen=127.0.0.1:{port}")

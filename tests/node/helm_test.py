@@ -298,11 +298,11 @@ def cron_job_takes_a_backup_that_restores(t):
     t.wait("a scheduled backup", lambda: t.sh("kubectl get cronjob kedge-backup -o jsonpath={.status.lastSuccessfulTime}"))
     t.sh("""kubectl patch cronjob kedge-backup -p '{"spec": {"suspend": true}}'""")
     t.wait("the end of the scheduled backups", lambda: not t.sh("kubectl get cronjob kedge-backup -o jsonpath={.status.active}"))
-    backup, stop, restore = blocks("backup.md", "kubernetes").partition("kubectl scale")
+    backup, restore = blocks("backup.md", "kubernetes"), blocks("restore.md", "kubernetes")
     with t.writer.paused():
         t.sh(backup)
         t.ctl("put /after-backup x")
-        t.sh(stop + restore)
+        t.sh(restore)
     t.check_cluster()
     check("/after-backup" not in t.stored_keys(), "nothing was restored")
 

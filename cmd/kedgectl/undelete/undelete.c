@@ -52,7 +52,7 @@ static int parse_range(struct cli_call *call, struct undelete *u)
             CLI_ERROR,
             "%s %s /registry/, where Kubernetes stores its objects. Writing there bypasses the API server's "
             "validation and admission, and controllers may delete the objects again. Recover them through "
-            "the API server instead: see docs/guides/disaster-recovery.md. To "
+            "the API server instead: see docs/guides/restore.md. To "
             "write the keys anyway, add --force",
             u->range, bytes_has_prefix(key, registry) ? "is under" : "covers");
     }

@@ -79,7 +79,7 @@ backup:
     size: 50Gi
     className: ""
   bucket:
-    # s3://BUCKET/PREFIX, with the parameters from docs/guides/object-storage.md.
+    # s3://BUCKET/PREFIX, with the parameters from docs/reference/object-storage.md.
     url: ""
     # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For a role instead, use serviceAccount.annotations.
     credentialsSecret: ""
