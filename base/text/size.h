@@ -5,7 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Parses sizes such as "200000", "1GiB" and "500MB". Returns false for invalid input. */
+/* Parses sizes such as "200000", "1GiB", "1.5 MiB" and "500MB", rounded down to whole bytes. Returns false for invalid
+ * input. */
 bool size_parse(const char *text, uint64_t *out);
 
 #endif

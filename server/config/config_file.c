@@ -3,6 +3,7 @@
 #include "base/net/address.h"
 #include "server/config/file_keys.h"
 #include "server/config/ignored.h"
+#include "server/config/units.h"
 #include "server/config/yaml.h"
 #include <errno.h>
 #include <stdio.h>
@@ -32,7 +33,7 @@ static struct type type_of(const struct flag_info *flag)
     case FLAG_BOOL:
         return (struct type){YAML_TRUTH, "bool", "true or false, without quotes"};
     case FLAG_DURATION:
-        return (struct type){YAML_NUMBER, "time.Duration", "nanoseconds as a number: 7000000000 for 7s"};
+        return (struct type){YAML_NUMBER, "time.Duration", units_expected(flag)};
     case FLAG_INT:
         return (struct type){YAML_NUMBER, strcmp(flag->name, "quota-backend-bytes") == 0 ? "int64" : "int",
                              "an integer without quotes"};
@@ -82,12 +83,13 @@ static const char *wrong_kind(struct arena *arena, const char *path, const struc
                               const struct yaml_value *value)
 {
     struct type type = type_of(flag);
+    const char *units = units_expected(flag);
     bool number = type.kind == YAML_NUMBER && value->kind == YAML_NUMBER;
     return arena_printf(arena,
                         "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal %s%s%s into Go struct "
                         "field %s of type %s (expected %s)",
                         kind_name(value), number ? " " : "", number ? value->text : "", field_name(arena, path, flag),
-                        type.name, type.right);
+                        type.name, units != NULL ? units : type.right);
 }
 
 /* Returns a scalar's text, or a list's items separated by commas. */
@@ -115,8 +117,12 @@ static const char *refused(struct arena *arena, const struct flag_info *flag, co
     if (flag->type == FLAG_GATES) {
         return error;
     }
-    return value->kind == YAML_NUMBER && type_of(flag).kind == YAML_NUMBER ? wrong_kind(arena, path, flag, value)
-                                                                           : arena_printf(arena, "%s: %s", path, error);
+    if (value->kind == YAML_NUMBER && type_of(flag).kind == YAML_NUMBER) {
+        return wrong_kind(arena, path, flag, value);
+    }
+    const char *units = units_expected(flag);
+    return units != NULL ? arena_printf(arena, "%s: parse error: expected %s", path, units)
+                         : arena_printf(arena, "%s: %s", path, error);
 }
 
 static const char *nul_error(struct arena *arena, const char *path)
@@ -171,7 +177,11 @@ static const char *flag_text(struct arena *arena, const struct flag_info *flag, 
         bool whole = value->text[strspn(value->text, "-0123456789")] == '\0';
         return whole ? arena_printf(arena, "%s%s", value->text, flag->type == FLAG_DURATION ? "ns" : "") : NULL;
     }
-    /* etcd never reads kedge's own keys, so they also take the command line's syntax, such as 30s. */
+    const char *converted = value->kind == YAML_TEXT ? units_convert(arena, flag, value->text) : NULL;
+    if (converted != NULL) {
+        return converted;
+    }
+    /* etcd never reads kedge's own keys, so they also take the command line's syntax. */
     return value->kind == wanted || (value->kind == YAML_TEXT && flag->state == FLAG_OWN) ? value->text : NULL;
 }
 
@@ -218,18 +228,17 @@ static void note_ignored(struct reading *r, const char *above, const struct yaml
 {
     struct arena *arena = &r->config->arena;
     const char *name = name_in(arena, item->key), *path = path_of(arena, above, name);
-    const struct flag_info *flag = ignored_guess(above, name);
     const char *attached = item->key + strlen(name);
     bool is_template = item->value->aliased && !item->alias && file_keys_section(above) == NULL;
     if (is_template && !ignored_is_tls_section(name)) {
         return; /* a YAML anchor takes effect where its alias is used */
     }
-    if (ignored_protects(flag)) {
+    if (ignored_protects(ignored_guess(above, name))) {
         const char *value = *attached != '\0' && item->value->kind == YAML_NULL ? attached + strspn(attached, ":= ")
                             : item->value->kind == YAML_MAP && item->value->count > 0 ? "a map"
                                                                                       : joined(arena, item->value);
-        ignored_note(r->config, r->given, flag, value,
-                     arena_printf(arena, "the key %s in line %zu%s", path, item->line, where));
+        ignored_note_key(r->config, r->given, above, name, value,
+                         arena_printf(arena, "the key %s in line %zu%s", path, item->line, where));
     }
     for (size_t i = 0; i < item->value->count; i++) {
         note_ignored(r, *name == '\0' ? above : path, &item->value->items[i], where);
@@ -254,6 +263,19 @@ static bool sounds_restrictive(const char *section, const char *name)
     return contains_any(section, sections) && contains_any(name, restrictions) && !contains_any(name, relaxations);
 }
 
+/* Returns the key or keys that an unknown one was probably meant to be, or NULL. */
+static const char *intended_key(struct arena *arena, const char *above, const char *name)
+{
+    const char *path = file_keys_nearest(above, name, false);
+    if (path != NULL) {
+        return path;
+    }
+    const struct flag_info *flag = ignored_guess(above, name);
+    path = flag == NULL ? file_keys_nearest(above, name, true) : NULL;
+    flag = path == NULL ? flag : file_keys_flag(path);
+    return flag == NULL ? path : file_keys_meant(arena, flag, above, name);
+}
+
 static const char *take_unknown(struct reading *r, const char *above, const struct yaml_item *item)
 {
     struct arena *arena = &r->config->arena;
@@ -265,7 +287,13 @@ static const char *take_unknown(struct reading *r, const char *above, const stru
             "the key %s in line %zu is not supported, and ignoring it could weaken security: correct or remove it",
             path, item->line);
     }
-    log_warn("unknown key in the configuration file", log_str("key", path));
+    const char *intended = intended_key(arena, above, name);
+    if (intended == NULL || strcasecmp(intended, path) == 0) {
+        log_warn("unknown key in the configuration file", log_str("key", path));
+    } else {
+        log_warn("unknown key in the configuration file", log_str("key", path),
+                 log_str("advice", arena_printf(arena, "did you mean %s?", intended)));
+    }
     flags_note_unknown_key(r->config, r->given, path);
     note_ignored(r, above, item, "");
     return NULL;
@@ -291,7 +319,8 @@ static const char *take_old(struct reading *r, const char *path, const struct fl
                             const struct yaml_value *value)
 {
     const char *unit = flag->type == FLAG_DURATION && value->kind == YAML_NUMBER ? "ns" : "";
-    const char *text = arena_printf(&r->config->arena, "%s%s", value->text, unit);
+    const char *text = units_convert(&r->config->arena, flag, value->text);
+    text = text != NULL ? text : arena_printf(&r->config->arena, "%s%s", value->text, unit);
     const char *error = flags_set_old(r->config, r->given, path, text, false);
     return error == NULL ? NULL : arena_printf(&r->config->arena, "%s: %s", path, error);
 }

@@ -1,6 +1,7 @@
 /* Maps the keys of a configuration file to flags. */
 #include "server/config/file_keys.h"
 
+#include "base/text/typos.h"
 #include <strings.h>
 
 /* The sections of a file, each with the Go struct that etcd names in its errors. */
@@ -118,4 +119,53 @@ const char *file_keys_path(const struct flag_info *flag)
         }
     }
     return flag == &file_keys_client_allowed_cn ? CLIENT_ALLOWED_CN : flag->name;
+}
+
+/* --- what an unknown key may have meant --------------------------------------------------------------------------- */
+
+static const char *last_name(const char *path)
+{
+    const char *dot = strrchr(path, '.');
+    return dot == NULL ? path : dot + 1;
+}
+
+/* Returns the peers' counterpart of a TLS key for clients, or NULL. */
+static const char *peer_key(struct arena *arena, const char *path)
+{
+    const char *section = strncmp(path, "client-transport-security.", 26) == 0 ? "peer-transport-security"
+                          : strncmp(path, "ClientTLSInfo.", 14) == 0           ? "PeerTLSInfo"
+                                                                               : NULL;
+    return section == NULL ? NULL : arena_printf(arena, "%s.%s", section, last_name(path));
+}
+
+const char *file_keys_meant(struct arena *arena, const struct flag_info *flag, const char *above, const char *name)
+{
+    const char *path = file_keys_path(flag), *peer = peer_key(arena, path);
+    if (file_keys_flag(path) != flag) {
+        return NULL;
+    }
+    if (peer != NULL && strcasestr(above, "peer") != NULL) {
+        return peer;
+    }
+    /* The section for peers has keys such as client-cert-auth too. */
+    const bool for_clients = strcasestr(above, "client") != NULL ||
+                             (strncasecmp(name, "client", 6) == 0 && strncmp(last_name(path), "client", 6) != 0);
+    return peer == NULL || for_clients ? path : arena_printf(arena, "%s (for clients) or %s (for peers)", path, peer);
+}
+
+const char *file_keys_nearest(const char *above, const char *name, bool anywhere)
+{
+    const size_t section_count = sizeof sections / sizeof sections[0], key_count = sizeof keys / sizeof keys[0];
+    const char *best = NULL;
+    size_t fewest = SIZE_MAX;
+    for (size_t i = 0; i < section_count + key_count; i++) {
+        const char *path = i < section_count ? sections[i].path : keys[i - section_count].path, *last = last_name(path);
+        const size_t parent_len = last == path ? 0 : (size_t)(last - 1 - path), typos = typos_count(name, last);
+        const bool here = strlen(above) == parent_len && strncasecmp(above, path, parent_len) == 0;
+        if ((here || anywhere) && typos < fewest) {
+            best = path;
+            fewest = typos;
+        }
+    }
+    return best;
 }

@@ -14,4 +14,11 @@ const char *file_keys_section(const char *path);
 const struct flag_info *file_keys_flag(const char *path);
 const char *file_keys_path(const struct flag_info *flag);
 
+/* Names the flag's key for a user who wrote `name` in the map at the path `above`. If that leaves open whether the
+ * setting is for clients or for peers, it names both keys. Returns NULL if the flag has no key. */
+const char *file_keys_meant(struct arena *arena, const struct flag_info *flag, const char *above, const char *name);
+/* Returns the path of the section, or of the key in a section, whose name is closest to a misspelled one, or NULL. With
+ * `anywhere` false, only those directly in the map at the path `above` count. */
+const char *file_keys_nearest(const char *above, const char *name, bool anywhere);
+
 #endif

@@ -1,5 +1,6 @@
 /* Sets flags from environment variables, as etcd's pkg/flags does, and notes the variables that have no effect. */
 #include "base/text/gotext.h"
+#include "server/config/file_keys.h"
 #include "server/config/flags.h"
 #include "server/config/ignored.h"
 #include <ctype.h>
@@ -131,6 +132,38 @@ static void note_unused_variable(struct config *c, struct flags_given *given, co
     ignored_note_variable(c, given, arena_printf(&c->arena, "%.*s", (int)len, entry), entry + len + 1);
 }
 
+/* Returns the flag that an unknown ETCD_ or KEDGE_ variable was probably meant to set, or NULL. */
+static const struct flag_info *intended_flag(const char *variable)
+{
+    const struct flag_info *flag = ignored_guess("", strchr(variable, '_') + 1);
+    const bool settable = flag != NULL && flag != &file_keys_client_allowed_cn && flag->section != NULL;
+    return settable && has_variable(flag) ? flag : NULL;
+}
+
+/* etcd logs the value too, but it may be a password, as in ETCD_ROOT_PASSWORD. flag may be NULL. */
+static void warn_of_unknown(struct config *c, const struct flags_given *given, const char *variable,
+                            const struct flag_info *flag)
+{
+    if (flag == NULL) {
+        log_warn("unrecognized environment variable", log_str("environment-variable", variable));
+        return;
+    }
+    const char *key = given->file && !counts_with_file(c, flag) ? file_keys_path(flag) : NULL;
+    const char *advice = key != NULL && file_keys_flag(key) == flag
+                             ? arena_printf(&c->arena, "did you mean the key %s in the configuration file?", key)
+                             : arena_printf(&c->arena, "did you mean %s?", flags_variable(&c->arena, flag));
+    log_warn("unrecognized environment variable", log_str("environment-variable", variable), log_str("advice", advice));
+}
+
+/* A configuration file silences etcd's variables, but ETCD_SELF_HEAL was meant to be one that still counts. */
+static void warn_of_wrong_prefix(struct config *c, const struct flags_given *given, const char *variable)
+{
+    const struct flag_info *flag = strncmp(variable, "ETCD_", 5) == 0 ? intended_flag(variable) : NULL;
+    if (flag != NULL && flag->state == FLAG_OWN) {
+        warn_of_unknown(c, given, variable, flag);
+    }
+}
+
 static void warn_of_others(struct config *c, char **env, struct flags_given *given, bool *conflict, const char **error)
 {
     for (; *env != NULL; env++) {
@@ -142,11 +175,12 @@ static void warn_of_others(struct config *c, char **env, struct flags_given *giv
         if (place == NONE) {
             note_unused_variable(c, given, *env);
         }
+        const char *variable = arena_printf(&c->arena, "%.*s", (int)strcspn(*env, "="), *env);
         if (foreign || strncmp(*env, "ETCD_VERSION=", 13) == 0) {
+            warn_of_wrong_prefix(c, given, variable);
             continue;
         }
         given->empty_encryption |= strcmp(*env, "KEDGE_BACKUP_ENCRYPT=") == 0;
-        const char *variable = arena_printf(&c->arena, "%.*s", (int)strcspn(*env, "="), *env);
         if (place != NONE && given->set[place]) {
             *conflict = true;
             log_line(LOG_FATAL,
@@ -156,8 +190,7 @@ static void warn_of_others(struct config *c, char **env, struct flags_given *giv
         } else if (place == NONE && take_old_variable(c, variable, *env + strlen(variable) + 1, given, error)) {
             continue;
         } else if (place == NONE || (*env)[strlen(variable) + 1] == '\0') {
-            /* etcd logs the value too, but it may be a password, as in ETCD_ROOT_PASSWORD. */
-            log_warn("unrecognized environment variable", log_str("environment-variable", variable));
+            warn_of_unknown(c, given, variable, place == NONE ? intended_flag(variable) : NULL);
         }
     }
 }

@@ -1,16 +1,16 @@
 /* Decides whether a setting that has no effect leaves the member less secure than its author intended. */
 #include "server/config/ignored.h"
 
+#include "base/text/typos.h"
 #include "server/config/file_keys.h"
-#include <ctype.h>
-
-#define MAX_NAME 64
+#include <strings.h>
 
 struct ignored_setting {
     struct ignored_setting *next;
     const struct flag_info *flag;
     const char *value, *what;
-    bool any_value; /* the flag protects the member whatever its value is */
+    const char *keys; /* the keys that may have been meant; NULL = the flag's own */
+    bool any_value;   /* the flag protects the member whatever its value is */
 };
 
 /* Certificates and keys are not listed, because an https URL without them is already an error. flags_encryption.c
@@ -64,47 +64,6 @@ bool ignored_protects(const struct flag_info *flag)
 
 /* --- guessing the intended name ----------------------------------------------------------------------------------- */
 
-static size_t letters_of(const char *name, char out[MAX_NAME])
-{
-    size_t len = 0;
-    for (; *name != '\0' && len < MAX_NAME; name++) {
-        if (isalnum((unsigned char)*name)) {
-            out[len++] = (char)tolower((unsigned char)*name);
-        }
-    }
-    return len;
-}
-
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
-/* Counts the letters to add, drop, change or swap to turn a name into a known one, regardless of case and punctuation.
- * Returns SIZE_MAX if there are too many for a typo. */
-static size_t typos(const char *name, const char *known)
-{
-    char a[MAX_NAME], b[MAX_NAME];
-    uint8_t d[MAX_NAME + 1][MAX_NAME + 1];
-    const size_t n = letters_of(name, a), m = letters_of(known, b), most = m < 5 ? 0 : m < 10 ? 1 : 2;
-    if (n > m + most || m > n + most) {
-        return SIZE_MAX;
-    }
-    for (size_t i = 0; i <= n; i++) {
-        for (size_t j = 0; j <= m; j++) {
-            size_t edits = i + j;
-            if (i > 0 && j > 0) {
-                edits = least(least(d[i - 1][j], d[i][j - 1]) + 1, d[i - 1][j - 1] + (a[i - 1] != b[j - 1]));
-            }
-            if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1]) {
-                edits = least(edits, d[i - 2][j - 2] + 1);
-            }
-            d[i][j] = (uint8_t)edits;
-        }
-    }
-    return d[n][m] <= most ? d[n][m] : SIZE_MAX;
-}
-
 struct guess {
     const char *flag;
     size_t typos;
@@ -112,7 +71,7 @@ struct guess {
 
 static void consider(struct guess *best, const char *name, const char *known, const char *flag)
 {
-    size_t n = typos(name, known);
+    size_t n = typos_count(name, known);
     if (n < best->typos) {
         *best = (struct guess){flag, n};
     }
@@ -146,7 +105,8 @@ const struct flag_info *ignored_guess(const char *above, const char *name)
 
 bool ignored_is_tls_section(const char *name)
 {
-    return typos(name, "client-transport-security") != SIZE_MAX || typos(name, "peer-transport-security") != SIZE_MAX;
+    return typos_count(name, "client-transport-security") != SIZE_MAX ||
+           typos_count(name, "peer-transport-security") != SIZE_MAX;
 }
 
 /* --- whether the member has the protection anyway ----------------------------------------------------------------- */
@@ -161,8 +121,19 @@ void ignored_note(struct config *c, struct flags_given *given, const struct flag
         return; /* ETCD_CLIENT_CERT_PATH only looks like a misspelled ETCD_CLIENT_CERT_AUTH */
     }
     struct ignored_setting *setting = arena_alloc(&c->arena, sizeof *setting);
-    *setting = (struct ignored_setting){given->ignored, flag, arena_printf(&c->arena, "%s", value), what, false};
+    *setting = (struct ignored_setting){given->ignored, flag, arena_printf(&c->arena, "%s", value), what, NULL, false};
     given->ignored = setting;
+}
+
+void ignored_note_key(struct config *c, struct flags_given *given, const char *above, const char *name,
+                      const char *value, const char *what)
+{
+    const struct ignored_setting *previous = given->ignored;
+    const struct flag_info *flag = ignored_guess(above, name);
+    ignored_note(c, given, flag, value, what);
+    if (given->ignored != previous) {
+        given->ignored->keys = file_keys_meant(&c->arena, flag, above, name);
+    }
 }
 
 void ignored_note_variable(struct config *c, struct flags_given *given, const char *variable, const char *value)
@@ -245,10 +216,10 @@ static bool is_harmless(const struct config *c, const struct ignored_setting *se
 static const char *refusal(struct config *c, const struct flags_given *given, const struct ignored_setting *setting)
 {
     const struct flag_info *flag = setting->flag;
-    const char *right = given->file
-                            ? arena_printf(&c->arena, "the key %s in the configuration file", file_keys_path(flag))
+    const char *keys = setting->keys != NULL ? setting->keys : file_keys_path(flag);
+    const char *right = given->file ? arena_printf(&c->arena, "the key %s in the configuration file", keys)
                         : flag == &file_keys_client_allowed_cn
-                            ? "--client-cert-allowed-hostname"
+                            ? "--client-cert-allowed-hostname (for clients) or --peer-cert-allowed-cn (for peers)"
                             : arena_printf(&c->arena, "--%s or %s", flag->name, flags_variable(&c->arena, flag));
     return arena_printf(&c->arena,
                         "%s has no effect, and ignoring it would weaken security: remove it, or use %s instead",

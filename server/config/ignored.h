@@ -17,6 +17,9 @@ bool ignored_is_tls_section(const char *name);
 /* Records that a value for the flag has no effect. flag may be NULL. `what` names the setting in the error. */
 void ignored_note(struct config *c, struct flags_given *given, const struct flag_info *flag, const char *value,
                   const char *what);
+/* The same for a key that has no effect in the map at the path `above`. */
+void ignored_note_key(struct config *c, struct flags_given *given, const char *above, const char *name,
+                      const char *value, const char *what);
 /* The same for an unused environment variable whose name starts with ETCD_ or KEDGE_. */
 void ignored_note_variable(struct config *c, struct flags_given *given, const char *variable, const char *value);
 /* Call this when the configuration is complete. Returns NULL or the error. */

@@ -59,6 +59,9 @@ var securityKeys = []string{"client-cert-auth", "trusted-ca-file", "allowed-cn",
 // Both are intended differences.
 var oneSpelling = []string{"log-outputs", "cipher-suites", "allowed-cn", "auth", "cors"}
 
+// kedge accepts a unit of time for these keys, which is an intended difference.
+var durations = []string{"election-timeout", "grpc-keepalive-min-time", "dial-timeout"}
+
 type generator struct {
 	*rand.Rand
 	json    bool
@@ -121,7 +124,11 @@ func (g *generator) mistake(k key) string {
 			return pick(g, "true", "[a]", "{a: b}", "!!int x", "*missing")
 		}
 	}
-	return pick(g, `"1"`, `"true"`, "[[a]]", "1.5", "1e30", "7s", "!!str 1", "!!bool 1", "!!null x", "!!binary ?", "{<<: a}", "'open")
+	unit := "7s"
+	if slices.Contains(durations, k.name) {
+		unit = "7GiB"
+	}
+	return pick(g, `"1"`, `"true"`, "[[a]]", "1.5", "1e30", unit, "!!str 1", "!!bool 1", "!!null x", "!!binary ?", "{<<: a}", "'open")
 }
 
 // anchored returns an alias to an earlier value of the same kind, or a new value that may have an anchor.

@@ -1,6 +1,7 @@
 /* Configuration files: YAML's forms and limits, settings that must not be ignored, and secrets. tests/interop/config
  * compares the reader with etcd's. */
 #include "server/config/flags.h"
+#include "server/config/units.h"
 #include "server/config/yaml.h"
 #include "tests/support/captured.h"
 
@@ -273,6 +274,129 @@ static void test_a_new_cluster_can_be_forced_next_to_a_file(void **state)
     }
 }
 
+static void test_sizes_and_durations_can_have_units(void **state)
+{
+    (void)state;
+    starts("quota-backend-bytes: 8GiB\nmax-request-bytes: 1.5 MiB\nbackend-map-bytes: 1Ti\n"
+           "backend-check-first-bytes: '500MB'\nbootstrap-defrag-threshold-megabytes: 1GiB\n"
+           "corrupt-check-time: 1h30m\nheartbeat-interval: 250ms\nelection-timeout: 2.5s\nauth-token-ttl: 10m\n"
+           "discovery-config: {client: {dial-timeout: 3s}}");
+    assert_int_equal(config.quota_backend_bytes, INT64_C(8) << 30);
+    assert_int_equal(config.max_request_bytes, 1572864);
+    assert_int_equal(config.backend_map_bytes, UINT64_C(1) << 40);
+    assert_int_equal(config.backend_check_first_bytes, 500000000);
+    assert_int_equal(config.defrag_threshold_mb, 1024);
+    assert_int_equal(config.corrupt_check_ns, INT64_C(5400000000000));
+    assert_int_equal(config.heartbeat_interval_ms, 250);
+    assert_int_equal(config.election_timeout_ms, 2500);
+    assert_int_equal(config.auth_token_ttl_s, 600);
+    assert_int_equal(config.discovery.dial_timeout_ns, INT64_C(3000000000));
+    starts("experimental-bootstrap-defrag-threshold-megabytes: 2GiB");
+    assert_int_equal(config.defrag_threshold_mb, 2048);
+}
+
+static void test_a_unit_that_is_unclear_or_does_not_fit_is_refused(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {"quota-backend-bytes: 8gb", "a size such as 8GiB"},
+        {"quota-backend-bytes: 1,5GiB", "a size such as 8GiB"},
+        {"quota-backend-bytes: 30s", "a size such as 8GiB"},
+        {"quota-backend-bytes: -1GiB", "a size such as 8GiB"},
+        {"quota-backend-bytes: 1.5B", "a size such as 8GiB"},
+        {"quota-backend-bytes: 16777217TiB", "a size such as 8GiB"}, /* 1 TiB after an overflow */
+        {"quota-backend-bytes: '8'", "without quotes"},
+        {"backend-map-bytes: 8gb", "a size such as 8GiB"},
+        {"bootstrap-defrag-threshold-megabytes: 100MB", "whole MiB"},
+        {"heartbeat-interval: 1500us", "whole milliseconds"},
+        {"election-timeout: -1s", "whole milliseconds"},
+        {"auth-token-ttl: 500ms", "whole seconds"},
+        {"corrupt-check-time: 1GiB", "a duration such as"},
+        {"scrub-interval: 7d", "a duration such as"},
+        {"snapshot-count: 10k", "a non-negative integer"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        expect((struct row){.file = rows[i][0], .says = rows[i][1]}, 1);
+    }
+}
+
+static void test_every_flag_for_a_size_or_a_time_takes_units(void **state)
+{
+    (void)state;
+    static const char *const endings[] = {"bytes", "-interval", "-timeout", "-time", "-duration", "-ttl"};
+    for (const struct flag_info *flag = flag_table; flag < flag_table + flag_count; flag++) {
+        for (size_t i = 0; flag->type != FLAG_IGNORED && i < COUNT(endings); i++) {
+            if (strstr(flag->name, endings[i]) != NULL && units_expected(flag) == NULL) {
+                fail_msg("%s takes no unit: add it to server/config/units.c", flag->name);
+            }
+        }
+    }
+}
+
+static void test_a_misspelled_key_or_variable_gets_a_suggestion(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"quota-backend-byte: 1", NULL, NULL, "did you mean quota-backend-bytes?"},
+        {"data_dir: d", NULL, NULL, "did you mean data-dir?"},
+        {"selfHeal: 'off'", NULL, NULL, "did you mean self-heal?"},
+        {"socket-option: {}", NULL, NULL, "did you mean socket-options?"},
+        {"reuse-port: true", NULL, NULL, "did you mean socket-options.reuse-port?"},
+        {"peer-cert-file: c", NULL, NULL, "did you mean peer-transport-security.cert-file?"},
+        {PEERS "{cert-fiel: c}", NULL, NULL, "did you mean peer-transport-security.cert-file?"},
+        {PEERS "{data-dir: d}", NULL, NULL, "did you mean data-dir?"},
+        {"PeerTLSInfo: {CertFile: c}", NULL, NULL, "did you mean peer-transport-security.cert-file?"},
+        {"key-file: k", NULL, NULL, "security.key-file (for clients) or peer-transport-security.key-file (for peers)?"},
+        {NULL, "ETCD_SELF_HEAL=off", NULL, "did you mean KEDGE_SELF_HEAL?"},
+        {"name: a", "ETCD_SELF_HEAL=off", NULL, "did you mean KEDGE_SELF_HEAL?"},
+        {NULL, "KEDGE_SELF_HAEL=off", NULL, "did you mean KEDGE_SELF_HEAL?"},
+        {NULL, "KEDGE_DATA_DIR=d", NULL, "did you mean ETCD_DATA_DIR?"},
+        {NULL, "ETCD_LISTEN_CLIENT_URL=u", NULL, "did you mean ETCD_LISTEN_CLIENT_URLS?"},
+        {"name: a", "KEDGE_DATA_DIR=d", NULL, "did you mean the key data-dir in the configuration file?"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        expect(rows[i], CONFIG_SERVE);
+    }
+}
+
+static void test_no_suggestion_names_a_setting_that_would_not_work(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {.file = "comment: a\nconfig-fiel: b\nraft-read-timeout: 5\nsnapshots: 1"},
+        {.file = "name: a", .variable = "ETCD_DATA_DRI=d"},
+        {.variable = "KEDGE_CHECK_CONFIG=true"},
+        {.variable = "KEDGE_SERVICE_HOST=10.0.0.1"},
+        {.variable = "ETCD_SNAPSHOTS=1"},
+        {.variable = "ETCD_NAME="},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        expect(rows[i], CONFIG_SERVE);
+        if (strstr(output, "did you mean") != NULL) {
+            fail_msg("row %zu got a suggestion:\n%s", i, output);
+        }
+    }
+}
+
+/* Advice for the clients' section alone would take the restriction off the peer port. */
+static void test_a_tls_key_outside_its_section_may_be_for_either_side(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {PEERS "\n  auto-tls: false\nallowed-cn: [a]", NULL, NULL,
+         "use the key client-transport-security.allowed-cn (for clients) or peer-transport-security.allowed-cn"},
+        {"trusted-ca-file: ca", NULL, NULL, "or peer-transport-security.trusted-ca-file (for peers) in the"},
+        {"client-cert-auth: true", NULL, NULL, "or peer-transport-security.client-cert-auth (for peers) in the"},
+        {"crl-file: f", NULL, NULL, "or PeerTLSInfo.CRLFile (for peers) in the"},
+        {"client-crl-file: f", NULL, NULL, "use the key ClientTLSInfo.CRLFile in the"},
+        {CLIENTS "{allowed_cn: [a]}", NULL, NULL, "use the key client-transport-security.allowed-cn in the"},
+        {NULL, "ETCD_ALLOWED_CN=a", NULL, "or --peer-cert-allowed-cn (for peers)"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        expect(rows[i], 1);
+    }
+}
+
 static int free_config(void **state)
 {
     (void)state;
@@ -289,6 +413,12 @@ int main(void)
         cmocka_unit_test(test_limits_apply_while_parsing),
         cmocka_unit_test(test_a_security_setting_without_effect_is_refused),
         cmocka_unit_test(test_an_ignored_setting_that_weakens_nothing_starts),
+        cmocka_unit_test(test_sizes_and_durations_can_have_units),
+        cmocka_unit_test(test_a_unit_that_is_unclear_or_does_not_fit_is_refused),
+        cmocka_unit_test(test_every_flag_for_a_size_or_a_time_takes_units),
+        cmocka_unit_test(test_a_misspelled_key_or_variable_gets_a_suggestion),
+        cmocka_unit_test(test_no_suggestion_names_a_setting_that_would_not_work),
+        cmocka_unit_test(test_a_tls_key_outside_its_section_may_be_for_either_side),
         cmocka_unit_test(test_no_secret_reaches_the_log),
         cmocka_unit_test(test_a_new_cluster_can_be_forced_next_to_a_file),
     };

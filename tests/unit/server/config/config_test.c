@@ -318,7 +318,7 @@ static void test_own_keys_take_values_as_the_command_line_does(void **state)
     assert_int_equal(config.backup_log_ns, 2000000000);
     assert_int_equal(load_backups("backup-log: soon", NULL, NULL), 1);
     assert_says("backup-log: parse error");
-    assert_int_equal(load_backups("corrupt-check-time: 30s", NULL, NULL), 1); /* as in etcd */
+    assert_int_equal(load_backups("max-wals: '3'", NULL, NULL), 1); /* as in etcd */
 }
 
 static void test_a_configuration_file_takes_the_place_of_flags_and_variables(void **state)
@@ -371,8 +371,8 @@ static void test_mistakes_in_a_configuration_file_are_named(void **state)
     static const char *const rows[][2] = {
         {"name: no", "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal bool into Go struct field "
                      "configYAML.Config.name of type string"},
-        {"corrupt-check-time: 7s", "json: cannot unmarshal string into Go struct field "
-                                   "configYAML.Config.corrupt-check-time of type time.Duration (expected nanoseconds"},
+        {"corrupt-check-time: 7x", "json: cannot unmarshal string into Go struct field "
+                                   "configYAML.Config.corrupt-check-time of type time.Duration (expected a duration"},
         {"corrupt-check-time: 7.5", "cannot unmarshal number 7.5 into Go struct field "
                                     "configYAML.Config.corrupt-check-time of type time.Duration"},
         {"max-wals: -5", "cannot unmarshal number -5 into Go struct field configYAML.Config.max-wals of type uint"},
