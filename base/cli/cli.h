@@ -104,6 +104,9 @@ struct bytes cli_arg(const struct cli_call *call, int place);
 /* Sets inherited flags that are not on the command line from environment variables (ETCDCTL_WRITE_OUT=json). Warns
  * about unknown variables, except those in `known` (NULL-terminated, may be NULL). */
 void cli_take_variables(struct cli_call *call, const char *const *known);
+/* Sets those of `flags` (NULL-terminated) that the command has from another program's variables, which start with
+ * `prefix`. The command line takes precedence. */
+void cli_take_variables_of(struct cli_call *call, const char *prefix, const char *const *flags);
 /* Rejects inherited flags that are not implemented yet. Returns false after printing an error. */
 bool cli_reject_unsupported(const struct cli_call *call);
 

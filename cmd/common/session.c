@@ -130,6 +130,22 @@ static const char *const *trimmed(struct arena *arena, const char *const *texts)
     return out;
 }
 
+const char *const *session_split_endpoints(struct arena *arena, const char *list)
+{
+    static const struct cli_flag flag = {.name = "endpoints", .type = CLI_STRINGS};
+    struct cli_value value = {.flag = &flag};
+    return cli_assign(arena, &value, list) == NULL ? trimmed(arena, value.items) : NULL;
+}
+
+/* Not ETCDCTL_WRITE_OUT: etcdutl ignores it, so scripts that set it expect kedgeutl's usual output. */
+void session_take_variables(struct cli_call *call)
+{
+    static const char *const flags[] = {
+        "endpoints", "cacert",   "cert",           "key",          "insecure-skip-tls-verify", "insecure-transport",
+        "user",      "password", "auth-jwt-token", "dial-timeout", "command-timeout",          NULL};
+    cli_take_variables_of(call, "ETCDCTL", flags);
+}
+
 /* An empty file name is most likely a script's variable that is not set. */
 static int check_files(const struct cli_call *call)
 {

@@ -43,6 +43,12 @@ int session_end(struct session *s, int status);
  * error and returns an exit status. */
 int session_read_tls_flags(struct cli_call *call, const char *prefix, struct session_tls *out);
 
+/* For a kedgeutl command that connects to a server: takes the connection flags that it has from kedgectl's variables,
+ * such as ETCDCTL_CACERT. Call it before the flags are read. */
+void session_take_variables(struct cli_call *call);
+/* Splits a comma-separated list of endpoints, as --endpoints does. Returns NULL if the list is malformed. */
+const char *const *session_split_endpoints(struct arena *arena, const char *list);
+
 /* Rejects malformed endpoints. Returns 0, or prints an error and returns an exit status. */
 int session_check_endpoints(const char *const *endpoints);
 /* Options for a client like the session's own, for these endpoints. */

@@ -12,15 +12,19 @@
 
 static int open_session(struct cli_call *call, const char *url, struct session *s)
 {
-    const char **endpoints = arena_zalloc(&call->arena, 2 * sizeof *endpoints);
-    endpoints[0] = url;
+    const char *const *endpoints = session_split_endpoints(&call->arena, url);
     *s = (struct session){.call = call, .endpoints = endpoints, .timeout_ms = TIMEOUT_MS, .send_limit = 1 << 20};
+    if (endpoints == NULL) {
+        return cli_fail(CLI_BAD_ARGS, "%s is not a comma-separated list of URLs", redact_url(&call->arena, url));
+    }
+    session_take_variables(call);
     int status = session_check_endpoints(endpoints);
     status = status != 0 ? status : session_read_tls_flags(call, "", &s->tls);
     if (status != 0) {
         return status;
     }
     login_read_flags(call, "", "Password: ", &s->login);
+    s->login.endpoints = endpoints;
     struct client_options options = {.endpoints = endpoints,
                                      .user_agent = "kedgeutl",
                                      .tls = &s->tls.options,
