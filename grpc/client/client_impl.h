@@ -113,7 +113,7 @@ struct client_call {
     /* A copy of the sent messages for a possible retry, kept until the first response arrives. */
     struct buffer sent;
     struct loop_timer retry;
-    unsigned token_number, learner_refusals;
+    unsigned token_number, learner_refusals, old_auth_refusals;
     bool answered, token_renewed;
     bool over; /* the stream has closed, but the call ends only after its backlog is delivered */
     uint32_t over_code;

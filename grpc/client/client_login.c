@@ -32,6 +32,7 @@ void login_apply(const struct login *login, struct client_options *options)
     options->metadata_count = 0;
     options->tokens = NULL;
     options->token = NULL;
+    options->repeat_old_auth = login->fixed.name == NULL; /* a fixed token stays old */
     if (login->fixed.name != NULL) {
         options->metadata = &login->fixed;
         options->metadata_count = 1;

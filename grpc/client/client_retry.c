@@ -1,13 +1,13 @@
-/* Sends a call again after the server refused it without executing it: because of its token, or because the server is
- * a learner or cannot serve. No other call is repeated here, so a write is never applied twice. */
+/* Sends a call again after the server refused it without executing it: because of its token, because users or roles have
+ * changed, or because the server is a learner or cannot serve. No other call is repeated here, so a write is never applied twice. */
 #include "grpc/client/client_impl.h"
 
-#define LEARNER_RETRY_MS 25
-#define LEARNER_RETRIES 100 /* as in etcd's client */
+#define RETRY_MS 25
+#define RETRIES 100 /* as in etcd's client */
 
 static bool may_try_another_endpoint(const struct client_call *call)
 {
-    return call->client->endpoint_count > 1 && call->learner_refusals < LEARNER_RETRIES;
+    return call->client->endpoint_count > 1 && call->learner_refusals < RETRIES;
 }
 
 static bool may_renew_token(const struct client_call *call)
@@ -15,9 +15,14 @@ static bool may_renew_token(const struct client_call *call)
     return client_wants_token(call) && !call->token_renewed;
 }
 
+static bool may_repeat_old_auth(const struct client_call *call)
+{
+    return call->client->options.repeat_old_auth && call->old_auth_refusals < RETRIES;
+}
+
 void client_keep(struct client_call *call, struct bytes frame)
 {
-    if (!call->answered && (may_renew_token(call) || may_try_another_endpoint(call))) {
+    if (!call->answered && (may_renew_token(call) || may_repeat_old_auth(call) || may_try_another_endpoint(call))) {
         buffer_append(&call->sent, frame.data, frame.len);
     }
 }
@@ -61,16 +66,21 @@ static bool is_connecting(const struct client *c)
     return false;
 }
 
-/* The pause gives the other endpoints time to connect. Refusals are not counted while one is still connecting. */
-static void retry_elsewhere(struct client_call *call)
+static void retry_later(struct client_call *call)
 {
     struct loop *loop = call->client->loop;
-    client_link_avoid(call->link);
-    call->learner_refusals += !is_connecting(call->client);
     rewind_call(call);
     client_wait(call);
     call->retry.fire = on_retry;
-    loop_timer_set(loop, &call->retry, loop_now_ms(loop) + LEARNER_RETRY_MS);
+    loop_timer_set(loop, &call->retry, loop_now_ms(loop) + RETRY_MS);
+}
+
+/* The pause gives the other endpoints time to connect. Refusals are not counted while one is still connecting. */
+static void retry_elsewhere(struct client_call *call)
+{
+    client_link_avoid(call->link);
+    call->learner_refusals += !is_connecting(call->client);
+    retry_later(call);
 }
 
 static void retry_with_new_token(struct client_call *call)
@@ -93,6 +103,15 @@ bool client_send_again(struct client_call *call, enum grpc_code code, const char
     if (may_try_another_endpoint(call) && call->link != NULL &&
         (strcmp(text, error_text(ERR_NOT_SUPPORTED_FOR_LEARNER)) == 0 || error_text_is_refusal(text))) {
         retry_elsewhere(call);
+        return true;
+    }
+    if (may_repeat_old_auth(call) && call->link != NULL && strcmp(text, error_text(ERR_AUTH_OLD_REVISION)) == 0) {
+        call->old_auth_refusals++;
+        if (client_wants_token(call)) {
+            retry_with_new_token(call);
+        } else {
+            retry_later(call); /* a certificate identifies the user, so there is nothing to renew */
+        }
         return true;
     }
     if (may_renew_token(call) && c->options.tokens->refused(code, text)) {
