@@ -8,8 +8,8 @@
 /* Call when startup begins. systemd stops a unit that is not ready after 90 s, and converting a large database takes
  * longer, so the timeout is extended every second during startup. */
 void notify_begin(void);
-/* True while startup is making progress (as after notify_begin), false while it waits for a quorum. The timeout is
- * not extended during that wait: systemd would restart etcd too. */
+/* True while startup is making progress (as after notify_begin), false while it waits for a quorum or for the peers
+ * that a repair needs. The timeout is not extended during that wait: systemd would restart etcd too. */
 void notify_busy(bool busy);
 void notify_ready(void);
 void notify_stopping(void);

@@ -10,6 +10,7 @@
 #include "kv/cluster/members_json.h"
 #include "server/migrate/convert.h"
 #include "server/migrate/etcd_readable.h"
+#include "server/notify.h"
 #include "server/repair/peer_client.h"
 #include "server/repair/restart.h"
 #include "server/startup/advice.h"
@@ -123,6 +124,7 @@ static int open_backend(struct start *start, bool create, struct kv **kv, char *
 {
     struct member *member = member_of(start);
     const bool marked = (start->facts.files.marks & REPAIR_MARK_DATABASE) != 0;
+    notify_busy(true);
     take_ids(start);
     /* A fault while opening the database marks it as corrupt and restarts the member, but only once. */
     repair_restart_allow(marked ? NULL : member);
@@ -233,6 +235,7 @@ static int download(struct start *start, const struct survey_peer *peer, uint64_
 {
     struct member *member = member_of(start);
     struct generation *downloaded = &of_start(start)->downloaded;
+    notify_busy(true);
     take_ids(start);
     repair_restart_allow(NULL); /* a fault in the new database must not cause an endless download loop */
     data_dir_remove_leftovers(member);
@@ -352,6 +355,9 @@ static enum start_result run_until_settled(struct member *member, struct start *
     char *logged = NULL;
     enum start_result result;
     while ((result = start_run(start)) == START_WAITING) {
+        /* Only work extends systemd's start timeout. An endless wait would block the boot and package upgrades, and
+         * hide the failure. A restart loses nothing, because the next start resumes the repair. */
+        notify_busy(false);
         const uint64_t now_ms = clock_monotonic_ns() / 1000000;
         if (logged == NULL || strcmp(logged, start->why) != 0 || now_ms - logged_ms >= REMIND_MS) {
             const bool founding = start->decision.reason == START_FOUNDED_BEFORE;
@@ -371,6 +377,7 @@ static enum start_result run_until_settled(struct member *member, struct start *
         pause_ms = pause_ms * 2 < LONGEST_PAUSE_MS ? pause_ms * 2 : LONGEST_PAUSE_MS;
         start->settings.must_not_found = must_not_found(member->config);
     }
+    notify_busy(true);
     free(logged);
     if (result == START_REFUSED && may_need_restore(start)) {
         restore_hint_log(member, start);

@@ -88,6 +88,20 @@ def test_the_first_of_three_waits_as_etcd_does():
             check(tally.until(lambda manager=manager: manager.told() == "READY=1", 20), "it isn't ready")
 
 
+def test_a_member_that_waits_for_its_peers_asks_for_no_more_time():
+    with Cluster(3) as cluster:
+        member = cluster.members[0]
+        permit = os.path.join(member.folder, "bootstrap")
+        member.flags.append(f"--bootstrap-file={permit}")
+        manager = Manager(member)
+        member.begin()
+        tally.wait_for("the wait", lambda: "the member waits for its cluster" in member.output(100))
+        check(tally.until(lambda: manager.told(2.5) is None, 10), "it keeps extending the timeout")
+        with open(permit, "w"):
+            cluster.members[1].begin()
+        check(tally.until(lambda: manager.told() == "READY=1", 20), "it isn't ready")
+
+
 def test_nobody_to_tell():
     for member, _ in alone(lambda member: None):
         member.wait_ready()
