@@ -35,7 +35,7 @@ pid_t spawn_start(char *const *command, void (*prepare)(void *arg), void *arg, i
         *error = errno;
         return -1;
     }
-    fflush(NULL);
+    fflush(stdout); /* not all streams: a thread that waits for standard input holds its lock */
     pid_t child = fork();
     if (child == 0) {
         run_child(command, prepare, arg, told[1]);

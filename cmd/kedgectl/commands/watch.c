@@ -484,6 +484,6 @@ int verb_watch(struct cli_call *call)
     status = start(&w, call, &args);
     /* Exit directly, because the thread that reads standard input may still be blocked. */
     printer_flush(&s.printer);
-    fflush(NULL);
+    fflush(stdout);
     _exit(status);
 }
