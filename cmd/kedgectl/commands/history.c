@@ -155,6 +155,9 @@ int verb_history(struct cli_call *call)
     Kedgepb__HistoryRequest request = KEDGEPB__HISTORY_REQUEST__INIT;
     request.key = session_arg(call, 0);
     request.range_end = several ? ops_prefix_end(&call->arena, request.key) : request.range_end;
+    if (several && request.key.len == 0) {
+        request.key = session_binary(bytes_of("", 1)); /* the smallest key, because a request needs one */
+    }
     request.limit = (uint32_t)limit;
     request.since = cli_number(call, "since") == 0 ? 0 : time(NULL) - cli_number(call, "since") / 1000000000;
     const struct endpoint_request question = {{"/kedgepb.Insight/History", false, s.timeout_ms},
