@@ -2,6 +2,7 @@
  * other. The expected cluster size is stored under /_etcd/registry/TOKEN, and each member registers there. The first
  * members to register, up to that size, form the cluster. All of them see the same list in the same order. */
 #include "base/net/tls/tls.h"
+#include "base/text/shell.h"
 #include "grpc/client/client.h"
 #include "grpc/client/client_login.h"
 #include "kv/rpc.pb-c.h"
@@ -96,7 +97,7 @@ static const char *read_size(struct registry *r)
         return NULL;
     }
     return arena_printf(&r->c->arena, "discovery: size key %s: set the expected cluster size first: etcdctl put %s 3",
-                        found->n_kvs == 0 ? "not found" : "is invalid", r->size_key);
+                        found->n_kvs == 0 ? "not found" : "is invalid", shell_quote(&r->c->arena, r->size_key));
 }
 
 static void tell_members(struct registry *r)

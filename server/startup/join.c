@@ -3,6 +3,7 @@
 #include "server/startup/join.h"
 
 #include "base/log.h"
+#include "base/text/shell.h"
 #include "base/version.h"
 #include "server/startup/advice.h"
 #include "server/startup/ask.h"
@@ -160,14 +161,14 @@ static const char *right_flags(struct config *c, const struct survey *cluster)
     const char *urls = url_list_text(&c->arena, &c->initial_advertise_peer_urls);
     if (cluster->self != NULL) {
         return arena_printf(&c->arena, "Start this member with `--initial-cluster=%s`",
-                            join_initial_cluster(c, cluster));
+                            shell_quote(&c->arena, join_initial_cluster(c, cluster)));
     }
     if (other != NULL) {
         return arena_printf(&c->arena,
                             "The member that was added but has not started has the peer URL %s, but this member has "
                             "%s: correct its --initial-advertise-peer-urls, or run `kedgectl member update %" PRIx64
                             " --peer-urls=%s`",
-                            other->peer_urls[0], urls, other->id, urls);
+                            other->peer_urls[0], urls, other->id, shell_quote(&c->arena, urls));
     }
     return arena_printf(&c->arena, "This member was not added to the cluster, or was removed: %s",
                         advice_rejoin(&c->arena, c, 0));

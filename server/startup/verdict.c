@@ -247,7 +247,7 @@ static const char *step_text(struct member *member, const struct start *start, e
         return "start the other members, or make them reachable";
     case ADVICE_JOIN_FLAGS:
         return arena_printf(arena, "start it with `--initial-cluster-state=existing --initial-cluster=%s`",
-                            join_initial_cluster(config, &start->facts.survey));
+                            shell_quote(arena, join_initial_cluster(config, &start->facts.survey)));
     case ADVICE_REPLACE:
         return replace(member, start);
     case ADVICE_REJOIN:

@@ -2,6 +2,7 @@
 #include "cmd/kedgectl/check/check.h"
 #include "base/net/loop.h"
 #include "base/text/gotext.h"
+#include "base/text/shell.h"
 #include "cmd/common/ops.h"
 #include "cmd/common/page.h"
 #include "cmd/kedgectl/check/load.h"
@@ -74,7 +75,8 @@ int check_expect_no_keys(struct session *s, const char *quote)
     if (response->n_kvs > 0) {
         const char *prefix = cli_string(call, "prefix");
         return cli_fail(CLI_INVALID_INPUT, "prefix %s has keys. Delete with %s%s del --prefix %s%s first",
-                        gotext_quoted(&call->arena, prefix), quote, call->program->name, prefix, quote);
+                        gotext_quoted(&call->arena, prefix), quote, call->program->name,
+                        shell_quote(&call->arena, prefix), quote);
     }
     return 0;
 }

@@ -1,5 +1,6 @@
 /* The check kubernetes command: its flags, the pass criteria, the search for the largest cluster, and the output. */
 #include "base/text/gojson.h"
+#include "base/text/shell.h"
 #include "cmd/kedgectl/check/check.h"
 #include "cmd/kedgectl/check/kube.h"
 #include "cmd/kedgectl/verbs.h"
@@ -209,8 +210,8 @@ static int run_once(struct check *c)
     }
     const char *error = check_delete_keys(&c->session, CHECK_CLEANUP_MS, &deleted_at);
     if (error != NULL) {
-        return cli_fail(CLI_ERROR, "cannot delete the keys of the check: %s. Delete them with '%s del --prefix %s'",
-                        error, c->session.call->program->name, c->options.prefix);
+        return cli_fail(CLI_ERROR, "cannot delete the keys of the check: %s. Delete them with: %s del --prefix %s",
+                        error, c->session.call->program->name, shell_quote(&c->session.call->arena, c->options.prefix));
     }
     return check_tidy(&c->session, deleted_at, stderr);
 }

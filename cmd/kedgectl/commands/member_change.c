@@ -3,6 +3,7 @@
 
 #include "base/os/clock.h"
 #include "base/text/gotext.h"
+#include "base/text/shell.h"
 #include "base/text/url.h"
 #include "cmd/common/printable.h"
 #include <inttypes.h>
@@ -78,6 +79,12 @@ const char *member_initial_cluster(struct arena *arena, const char *name, uint64
     return cluster;
 }
 
+/* etcdctl's double quotes, unless a shell would read the value differently in them. */
+static const char *assigned(struct arena *arena, const char *value)
+{
+    return strpbrk(value, "$`!") == NULL ? gotext_quoted(arena, value) : shell_quote(arena, printable(arena, value));
+}
+
 void member_print_settings(struct printer *printer, const char *name, uint64_t id, const char *peer_urls,
                            Etcdserverpb__Member *const *members, size_t count)
 {
@@ -86,7 +93,7 @@ void member_print_settings(struct printer *printer, const char *name, uint64_t i
     buffer_printf(&printer->out,
                   "\nETCD_NAME=%s\nETCD_INITIAL_CLUSTER=%s\nETCD_INITIAL_ADVERTISE_PEER_URLS=%s\n"
                   "ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n",
-                  gotext_quoted(arena, name), gotext_quoted(arena, cluster), gotext_quoted(arena, peer_urls));
+                  assigned(arena, name), assigned(arena, cluster), assigned(arena, peer_urls));
 }
 
 /* --- requests ----------------------------------------------------------------------------------------------------- */

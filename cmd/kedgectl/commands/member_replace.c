@@ -4,6 +4,7 @@
  * The command keeps no state. The membership shows how far an earlier run got, except between the removal and the
  * addition, when the cluster knows neither the name nor the peer URLs. --peer-urls covers that gap. */
 #include "base/text/gotext.h"
+#include "base/text/shell.h"
 #include "cmd/common/printable.h"
 #include "cmd/kedgectl/commands/member_change.h"
 #include "cmd/kedgectl/verbs.h"
@@ -24,6 +25,11 @@ struct replacement {
 static const char *label(struct arena *arena, const Etcdserverpb__Member *member)
 {
     return *member->name == '\0' ? arena_printf(arena, "%" PRIx64, member->id) : printable(arena, member->name);
+}
+
+static const char *word(struct arena *arena, const char *text)
+{
+    return shell_quote(arena, printable(arena, text));
 }
 
 static struct member_urls copy_urls(struct arena *arena, const Etcdserverpb__Member *member)
@@ -243,8 +249,8 @@ static const char *check_survey(const struct replacement *r, const struct survey
 static const char *resume_command(const struct replacement *r)
 {
     return arena_printf(r->arena, "kedgectl member replace %s --peer-urls=%s",
-                        *r->change.name == '\0' ? r->argument : printable(r->arena, r->change.name),
-                        printable(r->arena, member_urls_text(r->arena, r->change.peer_urls)));
+                        word(r->arena, *r->change.name == '\0' ? r->argument : r->change.name),
+                        word(r->arena, member_urls_text(r->arena, r->change.peer_urls)));
 }
 
 static const char *remove_old(struct replacement *r)
@@ -287,7 +293,7 @@ static void print_instructions(struct replacement *r)
         "kedge moves its old data aside. etcd, or kedge with --self-heal=off, needs an empty data directory.\n"
         "So does a member whose data has another cluster ID.\n"
         "If the member has a configuration file, set these keys there. As environment variables:\n",
-        printable(r->arena, cluster));
+        word(r->arena, cluster));
     member_print_settings(&text, name, change->id, member_urls_text(r->arena, change->peer_urls), change->list->members,
                           change->list->n_members);
     FILE *to = printer_is_text(&change->session->printer) ? stdout : stderr;
