@@ -10,7 +10,7 @@ import time
 
 import programs
 import tally
-from member import Member, on_one_member
+from member import on_one_member
 from programs import ETCDCTL, KEDGECTL, Running, is_there
 from tally import Skipped, check, check_equal, wait_for
 
@@ -249,16 +249,6 @@ def test_endpoints_may_be_quoted_and_there_may_be_none(member):
         check_equal(f"status of {text} {args}", said[0], 1 if text == '"' else 0)
     from_variable = run(KEDGECTL, "get", "k1", env={"ETCDCTL_ENDPOINTS": lists[0]})
     check_equal("by a variable", (from_variable.status, from_variable.errors), (0, b""))
-
-
-def test_a_member_s_name_in_the_place_of_its_id_is_told(_member):
-    named = Member(name="abc").start()
-    try:
-        identity = ctl(named, "member", "list").out.decode().split(",")[0]
-        for command in ("member remove abc", "member promote abc", "move-leader abc"):
-            check(f"(abc is a name: its ID is {identity})" in ctl(named, *command.split()).errors.decode(), command)
-    finally:
-        named.close()
 
 
 def variable_cases():

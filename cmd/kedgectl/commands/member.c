@@ -1,10 +1,10 @@
 /* The member list, add, remove, update and promote commands, and move-leader. */
-#include "base/text/gotext.h"
+#include "base/text/shell.h"
 #include "cmd/common/endpoints.h"
 #include "cmd/common/ops.h"
 #include "cmd/kedgectl/commands/member_change.h"
+#include "cmd/kedgectl/commands/member_word.h"
 #include "cmd/kedgectl/verbs.h"
-#include <inttypes.h>
 #include <strings.h>
 
 int verb_member_list(struct cli_call *call)
@@ -22,19 +22,9 @@ int verb_member_list(struct cli_call *call)
 
 /* --- arguments ---------------------------------------------------------------------------------------------------- */
 
-/* Parses the only argument as a member ID. Returns 0, or prints an error and returns an exit status. */
-static int member_id(const struct cli_call *call, uint64_t *id)
+static int require_member(const struct cli_call *call)
 {
-    struct arena *arena = &((struct cli_call *)call)->arena;
-    if (call->arg_count != 1) {
-        return cli_fail(CLI_BAD_ARGS, "member ID is not provided");
-    }
-    const char *error = gotext_uint(arena, call->args[0], 16, 64, id);
-    if (error != NULL) {
-        return cli_fail(CLI_BAD_ARGS, "bad member ID arg (%s), expecting ID in Hex%s", error,
-                        cli_advice(": see the first column of member list"));
-    }
-    return 0;
+    return call->arg_count != 1 ? cli_fail(CLI_BAD_ARGS, "member ID is not provided") : 0;
 }
 
 static int require_peer_urls(const struct cli_call *call)
@@ -49,7 +39,8 @@ static int too_many(struct cli_call *call)
     const char *text = "too many arguments";
     for (int i = 0; i < call->arg_count; i++) {
         if (strncasecmp(call->args[i], "http", 4) == 0) {
-            text = arena_printf(&call->arena, "%s, did you mean --peer-urls=%s", text, call->args[i]);
+            text = arena_printf(&call->arena, "%s, did you mean --peer-urls=%s", text,
+                                shell_quote(&call->arena, call->args[i]));
         }
     }
     return cli_fail(CLI_BAD_ARGS, "%s", text);
@@ -122,38 +113,37 @@ int verb_member_add(struct cli_call *call)
     return session_end(&s, error != NULL ? cli_fail(CLI_ERROR, "%s", error) : print_added(&s, response));
 }
 
-/* A member's name can look like a hexadecimal ID. Returns a hint with the ID if the argument is a name, or "". */
-static const char *meant(struct session *s)
-{
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    Etcdserverpb__MemberListResponse *response;
-    const struct session_call what = {CLUSTER_MEMBER_LIST, false, s->timeout_ms};
-    const char *error = session_unary(s, &what, &request.base, &etcdserverpb__member_list_response__descriptor,
-                                      (ProtobufCMessage **)&response);
-    for (size_t i = 0; error == NULL && i < response->n_members; i++) {
-        if (strcmp(response->members[i]->name, s->call->args[0]) == 0) {
-            return arena_printf(&s->call->arena, " (%s is a name: its ID is %" PRIx64 ")", s->call->args[0],
-                                response->members[i]->id);
-        }
-    }
-    return "";
-}
-
 /* --- remove, update, promote -------------------------------------------------------------------------------------- */
 
-/* Sends a remove, update or promote request. Their responses have the same layout: a header and the members. */
-static int change(struct session *s, const struct session_call *what, const ProtobufCMessage *request,
-                  const ProtobufCMessageDescriptor *type, const char *done, uint64_t id)
-{
+/* A remove, update or promote request. Their responses have the same layout: a header and the members. */
+struct change {
+    const char *path;
+    const ProtobufCMessage *request;
+    uint64_t *id; /* in the request */
+    const ProtobufCMessageDescriptor *type;
     Etcdserverpb__MemberRemoveResponse *response;
-    const char *error = session_unary(s, what, request, type, (ProtobufCMessage **)&response);
-    if (error != NULL) {
-        /* Several errors share this gRPC code, so only etcd's exact text identifies this one. */
-        const char *hint = strcmp(error, error_text(ERR_MEMBER_NOT_FOUND)) == 0 ? meant(s) : "";
-        return session_end(s, cli_fail(CLI_ERROR, "%s%s", error, hint));
+};
+
+static const char *send_change(struct session *s, uint64_t id, void *state, int *status)
+{
+    (void)status;
+    struct change *change = state;
+    const struct session_call what = {change->path, false, s->timeout_ms};
+    *change->id = id;
+    return session_unary(s, &what, change->request, change->type, (ProtobufCMessage **)&change->response);
+}
+
+static int run_change(struct session *s, struct change change, const char *done)
+{
+    const struct member_action action = {send_change, &change, ERR_MEMBER_NOT_FOUND, "bad member ID arg (",
+                                         "), expecting ID in Hex"};
+    uint64_t id;
+    const int status = member_word_run(s, &action, &id);
+    if (status != 0) {
+        return session_end(s, status);
     }
-    const struct member_answer answer = {&response->base, response->header, NULL, response->members,
-                                         response->n_members};
+    const Etcdserverpb__MemberRemoveResponse *r = change.response;
+    const struct member_answer answer = {&r->base, r->header, NULL, r->members, r->n_members};
     return session_end(s, printer_member_change(&s->printer, done, id, &answer));
 }
 
@@ -161,20 +151,20 @@ int verb_member_remove(struct cli_call *call)
 {
     struct session s;
     Etcdserverpb__MemberRemoveRequest request = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
-    int status = member_id(call, &request.id);
+    int status = require_member(call);
     if (status != 0 || (status = session_open(&s, call)) != 0) {
         return status;
     }
-    struct session_call what = {CLUSTER_MEMBER_REMOVE, false, s.timeout_ms};
-    return change(&s, &what, &request.base, &etcdserverpb__member_remove_response__descriptor, "removed from",
-                  request.id);
+    const struct change change = {CLUSTER_MEMBER_REMOVE, &request.base, &request.id,
+                                  &etcdserverpb__member_remove_response__descriptor, NULL};
+    return run_change(&s, change, "removed from");
 }
 
 int verb_member_update(struct cli_call *call)
 {
     struct session s;
     Etcdserverpb__MemberUpdateRequest request = ETCDSERVERPB__MEMBER_UPDATE_REQUEST__INIT;
-    int status = member_id(call, &request.id);
+    int status = require_member(call);
     status = status != 0 ? status : require_peer_urls(call);
     if (status != 0 || (status = session_open(&s, call)) != 0) {
         return status;
@@ -186,22 +176,22 @@ int verb_member_update(struct cli_call *call)
     }
     request.peerurls = urls.items;
     request.n_peerurls = urls.count;
-    struct session_call what = {CLUSTER_MEMBER_UPDATE, false, s.timeout_ms};
-    return change(&s, &what, &request.base, &etcdserverpb__member_update_response__descriptor, "updated in",
-                  request.id);
+    const struct change change = {CLUSTER_MEMBER_UPDATE, &request.base, &request.id,
+                                  &etcdserverpb__member_update_response__descriptor, NULL};
+    return run_change(&s, change, "updated in");
 }
 
 int verb_member_promote(struct cli_call *call)
 {
     struct session s;
     Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
-    int status = member_id(call, &request.id);
+    int status = require_member(call);
     if (status != 0 || (status = session_open(&s, call)) != 0) {
         return status;
     }
-    struct session_call what = {CLUSTER_MEMBER_PROMOTE, false, s.timeout_ms};
-    return change(&s, &what, &request.base, &etcdserverpb__member_promote_response__descriptor, "promoted in",
-                  request.id);
+    const struct change change = {CLUSTER_MEMBER_PROMOTE, &request.base, &request.id,
+                                  &etcdserverpb__member_promote_response__descriptor, NULL};
+    return run_change(&s, change, "promoted in");
 }
 
 /* --- leadership --------------------------------------------------------------------------------------------------- */
@@ -235,48 +225,56 @@ static const char *find_leader(struct session *s, struct client **out, uint64_t 
     return *out != NULL ? NULL : error;
 }
 
-static int no_leader(struct session *s)
+static const char *no_leader(struct session *s)
 {
     const char *list = "";
     for (size_t i = 0; s->endpoints[i] != NULL; i++) {
         list = arena_printf(&s->call->arena, "%s%s%s", list, i == 0 ? "" : " ", s->endpoints[i]);
     }
-    return cli_fail(CLI_BAD_ARGS, "no leader endpoint given at [%s]", list);
+    return arena_printf(&s->call->arena, "no leader endpoint given at [%s]", list);
 }
 
-static int move_leader(struct session *s, uint64_t to)
-{
-    Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
+struct move {
+    uint64_t from;
     Etcdserverpb__MoveLeaderResponse *response;
+};
+
+static const char *send_move(struct session *s, uint64_t id, void *state, int *status)
+{
+    struct move *move = state;
+    Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
+    const struct session_call what = {MAINTENANCE_MOVE_LEADER, false, s->timeout_ms};
     struct client *client;
-    uint64_t from = 0;
-    const char *error = find_leader(s, &client, &from);
+    const char *error = find_leader(s, &client, &move->from);
     if (error != NULL) {
-        return cli_fail(CLI_ERROR, "%s", error);
+        return error;
     }
     if (client == NULL) {
+        *status = CLI_BAD_ARGS;
         return no_leader(s);
     }
-    request.targetid = to;
-    struct session_call what = {MAINTENANCE_MOVE_LEADER, false, s->timeout_ms};
+    request.targetid = id;
     error = session_unary_on(s, client, &s->call->arena, &what, &request.base,
-                             &etcdserverpb__move_leader_response__descriptor, (ProtobufCMessage **)&response);
+                             &etcdserverpb__move_leader_response__descriptor, (ProtobufCMessage **)&move->response);
     client_free(client);
-    return error != NULL ? cli_fail(CLI_ERROR, "%s%s", error, meant(s))
-                         : printer_move_leader(&s->printer, from, to, response);
+    return error;
+}
+
+static int move_leader(struct session *s)
+{
+    struct move move = {0};
+    const struct member_action action = {send_move, &move, ERR_BAD_LEADER_TRANSFEREE, "", ""};
+    uint64_t to;
+    const int status = member_word_run(s, &action, &to);
+    return status != 0 ? status : printer_move_leader(&s->printer, move.from, to, move.response);
 }
 
 int verb_move_leader(struct cli_call *call)
 {
     struct session s;
-    uint64_t to;
     if (call->arg_count != 1) {
         return cli_fail(CLI_BAD_ARGS, "move-leader command needs 1 argument");
     }
-    const char *error = gotext_uint(&call->arena, call->args[0], 16, 64, &to);
-    if (error != NULL) {
-        return cli_fail(CLI_BAD_ARGS, "%s", error);
-    }
     int status = session_open(&s, call);
-    return status != 0 ? status : session_end(&s, move_leader(&s, to));
+    return status != 0 ? status : session_end(&s, move_leader(&s));
 }
