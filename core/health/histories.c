@@ -3,6 +3,7 @@
 
 #include "base/text/escape.h"
 #include "base/text/human.h"
+#include "base/text/shell.h"
 #include "kv/cluster/lineage.h"
 #include <inttypes.h>
 #include <string.h>
@@ -177,16 +178,7 @@ static struct choice choose(struct arena *arena, struct histories histories, con
 /* Quotes the text for a shell. It comes from another member, and the operator pastes it into a command. */
 static const char *word(struct arena *arena, const char *text)
 {
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.,:/@%+=";
-    text = printable(arena, text);
-    if (text[strspn(text, plain)] == '\0') {
-        return text;
-    }
-    const char *quoted = "";
-    for (const char *quote; (quote = strchr(text, '\'')) != NULL; text = quote + 1) {
-        quoted = arena_printf(arena, "%s%.*s'\"'\"'", quoted, (int)(quote - text), text);
-    }
-    return arena_printf(arena, "'%s%s'", quoted, text);
+    return shell_quote(arena, printable(arena, text));
 }
 
 static const char *kedgectl(const struct choice *choice)

@@ -532,7 +532,7 @@ static void test_the_advice_has_the_commands_to_keep_either_history(void **state
     m[A].history.origin = m[B].history.origin = KV_LINEAGE_RESTORE;
     expect_advice("most likely", false);
     m[C].history.name = "it's; c";
-    expect_advice("member add 'it'\"'\"'s; c' --peer-urls", true);
+    expect_advice("member add 'it'\\''s; c' --peer-urls", true);
 }
 
 /* --- combinations ------------------------------------------------------------------------------------------------- */
