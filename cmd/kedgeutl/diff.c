@@ -3,6 +3,7 @@
 #include "base/text/escape.h"
 #include "base/text/gojson.h"
 #include "cmd/kedgeutl/commands.h"
+#include "cmd/kedgeutl/diff_objects.h"
 #include "cmd/kedgeutl/diff_side.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/identity.h"
@@ -16,7 +17,7 @@
 
 const struct cli_flag commands_diff_flags[] = {
     TEXT("prefix", "compare only keys with this prefix"),
-    {"values", 0, CLI_BOOL, "false", NULL, false, "print values too"},
+    {"values", 0, CLI_BOOL, "false", NULL, false, "print values too, and the changed fields of Kubernetes objects"},
     IDENTITY_FLAG,
     RESTORE_POINT_CHOICE_FLAGS,
     TEXT("cacert", "CA bundle for verifying a server's certificate (default: the system's CAs)"),
@@ -49,6 +50,11 @@ struct pair {
 static bool lives(const struct diff_key *key)
 {
     return key != NULL && key->deleted == 0;
+}
+
+static const struct diff_key *if_live(const struct diff_key *key)
+{
+    return lives(key) ? key : NULL;
 }
 
 /* Compares values, not revisions: a key may be rewritten with the same value, and revisions differ between clusters. */
@@ -103,7 +109,10 @@ static void print_line(struct printing *p, enum change change, const struct pair
         }
     }
     buffer_printf(&p->out, "%s%s\n", time_s == 0 ? "" : "  ", when(time_s, time));
-    for (int i = 0; i < 2 && p->values; i++) {
+    if (!p->values || diff_objects_lines(&p->out, if_live(pair->before), if_live(pair->after))) {
+        return;
+    }
+    for (int i = 0; i < 2; i++) {
         const struct diff_key *side = i == 0 ? pair->before : pair->after;
         if (lives(side)) {
             buffer_printf(&p->out, "%s ", i == 0 ? "-" : "+");
@@ -134,6 +143,9 @@ static void print_json(struct printing *p, enum change change, const struct pair
     gojson_bytes(&p->out, (pair->before != NULL ? pair->before : pair->after)->key);
     json_side(p, "before", pair->before);
     json_side(p, "after", pair->after);
+    if (p->values) {
+        diff_objects_json(&p->out, if_live(pair->before), if_live(pair->after));
+    }
     if (change == DELETED && pair->after != NULL) {
         buffer_printf(&p->out, ",\"deleted_revision\":%lld", (long long)pair->after->deleted);
     }

@@ -44,6 +44,11 @@ void print_json_health(struct printer *p, const struct endpoint_health *items, s
 void print_json_status(struct printer *p, const struct endpoint_status *items, size_t count);
 void print_json_hashes(struct printer *p, const struct endpoint_hash *items, size_t count);
 
+/* Both report what they cannot decode on standard error. For get, that is an error, whose exit status is returned. */
+int print_kubernetes_get(struct printer *p, const Etcdserverpb__RangeResponse *r);
+/* Shows a deletion by its previous value, so the watch must ask for those. */
+void print_kubernetes_watch(struct printer *p, const Etcdserverpb__WatchResponse *r);
+
 struct table print_table_get(struct printer *p, const Etcdserverpb__RangeResponse *r);
 struct table print_table_count(struct printer *p, const Etcdserverpb__RangeResponse *r);
 struct table print_table_members(struct printer *p, const Etcdserverpb__MemberListResponse *r);

@@ -11,7 +11,7 @@
 
 static const char *const formats[] = {
     [PRINT_SIMPLE] = "simple", [PRINT_FIELDS] = "fields",     [PRINT_JSON] = "json",
-    [PRINT_TABLE] = "table",   [PRINT_PROTOBUF] = "protobuf",
+    [PRINT_TABLE] = "table",   [PRINT_PROTOBUF] = "protobuf", [PRINT_KUBERNETES] = "kubernetes",
 };
 
 bool printer_find_format(const char *name, enum print_format *out)
@@ -23,6 +23,21 @@ bool printer_find_format(const char *name, enum print_format *out)
         }
     }
     return false;
+}
+
+int printer_select_format(struct printer *p, const char *command, const char *name)
+{
+    if (strcmp(name, formats[PRINT_KUBERNETES]) != 0) {
+        return printer_find_format(name, &p->format)
+                   ? CLI_OK
+                   : cli_fail(CLI_BAD_FEATURE, "unsupported output format%s",
+                              cli_advice(" (simple, json, table, fields, protobuf or kubernetes)"));
+    }
+    if (strcmp(command, "get") != 0 && strcmp(command, "watch") != 0 && strcmp(command, "undelete") != 0) {
+        return cli_fail(CLI_BAD_FEATURE, "the output format kubernetes is for get and watch, not for %s", command);
+    }
+    p->format = PRINT_KUBERNETES;
+    return CLI_OK;
 }
 
 void printer_flush(struct printer *p)
@@ -117,6 +132,9 @@ int printer_watch(struct printer *p, const Etcdserverpb__WatchResponse *r)
         return 0;
     case PRINT_JSON:
         print_json_watch(p, r);
+        return 0;
+    case PRINT_KUBERNETES:
+        print_kubernetes_watch(p, r);
         return 0;
     default: /* omit the fields that etcd's client does not expose */
         plain.watch_id = 0;
@@ -253,6 +271,8 @@ int printer_get(struct printer *p, const Etcdserverpb__RangeResponse *r)
     case PRINT_TABLE:
         t = p->count_only ? print_table_count(p, r) : print_table_get(p, r);
         return print_rows(p, &t);
+    case PRINT_KUBERNETES:
+        return print_kubernetes_get(p, r);
     default:
         return print_encoded(p, &r->base);
     }

@@ -1,7 +1,9 @@
 /* Prints responses in etcdctl's five output formats (output.tsv): simple, fields, json, table and protobuf. Each
  * function appends to `out` and returns 0. If the format does not support the response, it prints an error and
  * returns an exit status. A response that has no table form is printed in the simple format. etcdctl fails in that
- * case after it has run the request, which affects everyone who sets ETCDCTL_WRITE_OUT=table. */
+ * case after it has run the request, which affects everyone who sets ETCDCTL_WRITE_OUT=table.
+ *
+ * kedge adds the format kubernetes, for the commands that print stored values. */
 #ifndef CMD_COMMON_OUTPUT_PRINTER_H
 #define CMD_COMMON_OUTPUT_PRINTER_H
 
@@ -9,7 +11,7 @@
 #include "base/bytes.h"
 #include "kv/rpc.pb-c.h"
 
-enum print_format { PRINT_SIMPLE, PRINT_FIELDS, PRINT_JSON, PRINT_TABLE, PRINT_PROTOBUF };
+enum print_format { PRINT_SIMPLE, PRINT_FIELDS, PRINT_JSON, PRINT_TABLE, PRINT_PROTOBUF, PRINT_KUBERNETES };
 
 struct printer {
     enum print_format format;
@@ -20,8 +22,10 @@ struct printer {
     struct arena *arena;
 };
 
-/* Looks up a format by name, such as "simple". Returns false if there is none. */
+/* Looks up one of etcdctl's formats by name, such as "simple". Returns false if there is none. */
 bool printer_find_format(const char *name, enum print_format *out);
+/* Sets the format for a command of kedgectl, such as "get". Returns 0, or prints an error and returns an exit status. */
+int printer_select_format(struct printer *p, const char *command, const char *name);
 /* True for human-readable formats, which may include extra messages. */
 static inline bool printer_is_text(const struct printer *p)
 {

@@ -70,6 +70,10 @@ int verb_get(struct cli_call *call)
     if (status != 0 || (status = session_open(&s, call)) != 0) {
         return status;
     }
+    if (s.printer.format == PRINT_KUBERNETES && (request.keys_only || request.count_only)) {
+        return session_end(&s, cli_fail(CLI_BAD_ARGS, "--write-out=kubernetes prints values. Omit it, or omit --%s",
+                                        request.keys_only ? "keys-only" : "count-only"));
+    }
     const char *error;
     ops_warn_extra_args(call, 2);
     if (cli_bool(call, "stream")) {

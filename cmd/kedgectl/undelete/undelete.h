@@ -70,6 +70,8 @@ int undelete_load_values(struct undelete *u);
 
 /* --- the steps ---------------------------------------------------------------------------------------------------- */
 
+/* Sets u->revision from the server's history: to u->aim, or else to the revision before the range's latest deletion. */
+int undelete_find_revision(struct undelete *u);
 /* Both set u->keys and the revisions. */
 int undelete_find_in_history(struct undelete *u);
 int undelete_find_in_backup(struct undelete *u);

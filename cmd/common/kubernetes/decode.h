@@ -1,0 +1,26 @@
+/* Decodes a value that kube-apiserver has stored into the JSON that it would serve, apart from defaults and conversion.
+ *
+ * Built-in kinds are stored as "k8s\0" and a protobuf envelope (runtime.Unknown). Custom resources, their definitions
+ * and APIServices are stored as JSON. The value may be untrusted: time and memory are linear in its size. */
+#ifndef CMD_COMMON_KUBERNETES_DECODE_H
+#define CMD_COMMON_KUBERNETES_DECODE_H
+
+#include "cmd/common/kubernetes/json_tree.h"
+
+/* Everything is in the arena or points into the value. The texts are safe for a terminal, and follow the key in a
+ * sentence: "KEY is encrypted ...". */
+struct kubernetes_object {
+    struct json_tree *tree; /* an object with apiVersion and kind; NULL if the value cannot be decoded */
+    const char *error;      /* why not */
+    bool foreign;           /* the value is in none of Kubernetes' formats */
+    const char *warning;    /* NULL, or the tree lacks fields that are newer than the table */
+    bool only_status;       /* all of those fields are under `status` */
+};
+
+struct kubernetes_object kubernetes_decode(struct arena *arena, struct bytes value);
+/* Sets metadata.resourceVersion, which is not stored: the API server takes it from the key's mod_revision. */
+void kubernetes_set_revision(struct arena *arena, struct json_tree *object, int64_t revision);
+/* Prints "Warning: KEY TEXT" on standard error. */
+void kubernetes_warn(struct bytes key, const char *text);
+
+#endif

@@ -1,0 +1,67 @@
+/* Stored Kubernetes objects: what decodes must print as JSON that is valid, safe for a terminal, and stable when it is
+ * decoded again. The input is a stored value, which is also compared with a second one after "\n\n\n". */
+#include "base/check.h"
+#include "base/pb/pb.h"
+#include "base/text/json_scan.h"
+#include "cmd/common/kubernetes/changes.h"
+#include "cmd/common/kubernetes/decode.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_printable(struct bytes text)
+{
+    CHECK(utf8_valid(text), "the output is not UTF-8");
+    for (size_t i = 0; i < text.len; i++) {
+        CHECK(text.data[i] >= 0x20 && text.data[i] != 0x7f, "the output has the control character %d", text.data[i]);
+    }
+}
+
+static void check_change(void *arg, struct bytes path, const struct json_tree *before, const struct json_tree *after)
+{
+    (void)arg;
+    check_printable(path);
+    CHECK(path.len > 0 && (before != NULL || after != NULL));
+}
+
+static const struct json_tree *check_value(struct arena *arena, struct bytes value)
+{
+    const struct kubernetes_object object = kubernetes_decode(arena, value);
+    CHECK((object.tree == NULL) == (object.error != NULL));
+    check_printable(bytes_str(object.error != NULL ? object.error : object.warning != NULL ? object.warning : ""));
+    if (object.tree == NULL) {
+        return NULL;
+    }
+    struct buffer printed = {0}, again = {0};
+    const char *reason = "";
+    size_t len;
+    kubernetes_set_revision(arena, object.tree, 7);
+    json_tree_print(&printed, object.tree);
+    CHECK(json_scan(buffer_bytes(&printed), arena, &len, &reason) == 0, "the output is not JSON: %s", reason);
+    CHECK(len == printed.len, "text follows the JSON");
+    check_printable(buffer_bytes(&printed));
+
+    /* The first print replaces bytes that are not UTF-8, so compare the second with the third. */
+    const struct json_tree *second = json_tree_parse(arena, buffer_bytes(&printed), JSON_SCAN_DEPTH);
+    CHECK(second != NULL);
+    json_tree_print(&again, second);
+    const struct json_tree *third = json_tree_parse(arena, buffer_bytes(&again), JSON_SCAN_DEPTH);
+    CHECK(third != NULL && changes_visit(arena, second, third, check_change, NULL) == 0, "printing changed a field");
+    buffer_free(&printed);
+    buffer_free(&again);
+    return object.tree;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct arena arena = {0};
+    const uint8_t *split = size == 0 ? NULL : memmem(data, size, "\n\n\n", 3);
+    const size_t first_len = split != NULL ? (size_t)(split - data) : size;
+    const struct json_tree *first = check_value(&arena, bytes_of(data, first_len));
+    const struct json_tree *second =
+        split != NULL ? check_value(&arena, bytes_of(split + 3, size - first_len - 3)) : NULL;
+    if (first != NULL && second != NULL) {
+        changes_visit(&arena, first, second, check_change, NULL);
+    }
+    arena_free(&arena);
+    return 0;
+}
