@@ -5,6 +5,7 @@ has versions and locks. `tests/prove object-storage` builds it, and runs this wi
 import json
 import os
 import random
+import re
 import subprocess
 import tempfile
 
@@ -15,7 +16,7 @@ import versitygw
 from backup import put_some
 from gateway import b64, post
 from member import Member
-from programs import has_sanitizer, kedgectl, kedgeutl, said
+from programs import KEDGEUTL, has_sanitizer, kedgectl, kedgeutl, said
 from tally import check, check_equal, wait_for
 
 MB = int(os.environ.get("BUCKET_MB", 40))
@@ -92,6 +93,36 @@ def test_versions_and_locks(store, folder):
         member.close()
 
 
+def test_a_locked_backup_returns_when_its_delete_markers_are_deleted(store, folder):
+    """backup.md "Object Lock"."""
+
+    def listed(element):
+        text = buckets.ask(store.endpoint, "GET", "/hidden?versions=")[1]
+        entries = re.findall(f"<{element}>(.*?)</{element}>", text, re.DOTALL)
+        return [(re.search("<Key>([^<]+)", one)[1], re.search("<VersionId>([^<]+)", one)[1]) for one in entries]
+
+    def delete(target):
+        return buckets.ask(store.endpoint, "DELETE", f"/hidden/{target}")[0]
+
+    def restores():
+        result = subprocess.run([KEDGEUTL, "snapshot", "restore", "s3://hidden/folder", "--dry-run"], capture_output=True, check=False,
+                                env=buckets.environment(store, **buckets.keys()))
+        return result.returncode == 0
+
+    store.make("hidden", x_amz_bucket_object_lock_enabled="true")
+    member = backing_up(store, "s3://hidden/folder?lock=1d")
+    try:
+        said(member, "backup", "now")
+    finally:
+        member.close()
+    for key, _ in listed("Version"):
+        check_equal(f"a plain DELETE of {key}", delete(key), 204)
+    check(not restores(), "the backup is hidden")
+    for key, version in listed("DeleteMarker"):
+        check_equal(f"the DELETE of the marker of {key}", delete(f"{key}?versionId={version}"), 204)
+    check(restores(), "the backup is back")
+
+
 def test_what_is_refused_is_told(store, folder):
     member = backing_up(store, "s3://missing/folder")
     try:
@@ -108,7 +139,7 @@ with tempfile.TemporaryDirectory(prefix="kedge-bucket.") as place:
     buckets.keep_to(gateway)
     try:
         for test in (test_a_large_backup_takes_little_memory, test_errors_at_each_request, test_versions_and_locks,
-                     test_what_is_refused_is_told):
+                     test_a_locked_backup_returns_when_its_delete_markers_are_deleted, test_what_is_refused_is_told):
             tally.scenario(test, gateway, place)
     finally:
         gateway.close()
