@@ -267,9 +267,8 @@ static int open_settings(struct session *s, struct cli_call *call, bool known)
         return status;
     }
     s->login.endpoints = s->endpoints;
-    if (!printer_find_format(cli_string(call, "write-out"), &s->printer.format)) {
-        return cli_fail(CLI_BAD_FEATURE, "unsupported output format%s",
-                        cli_advice(" (simple, json, table, fields or protobuf)"));
+    if ((status = printer_select_format(&s->printer, call->command->path, cli_string(call, "write-out"))) != 0) {
+        return status;
     }
     s->printer.hex = cli_bool(call, "hex");
     status = check_limits(call);

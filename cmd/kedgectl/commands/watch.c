@@ -68,7 +68,7 @@ static void send_create(struct watching *w, const struct watcher *one)
         create.range_end = session_binary(one->args.range_end);
     }
     create.start_revision = one->next_revision;
-    create.prev_kv = one->args.prev_kv;
+    create.prev_kv = one->args.prev_kv || w->session->printer.format == PRINT_KUBERNETES;
     create.progress_notify = one->args.progress_notify;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
@@ -207,7 +207,9 @@ static void deliver(struct watching *w, struct watcher *one, const Etcdserverpb_
         one->over = true;
         fprintf(stderr, "watch was canceled (%s)\n", cancel_text(w, r));
     }
-    if (is_progress(r)) {
+    if (is_progress(r) && p->format == PRINT_KUBERNETES) { /* standard output has only JSON */
+        fprintf(stderr, "progress notify: %lld\n", (long long)r->header->revision);
+    } else if (is_progress(r)) {
         buffer_printf(&p->out, "progress notify: %lld\n", (long long)r->header->revision);
     }
     int status = printer_watch(p, r);

@@ -236,7 +236,7 @@ static int find_revision_at_time(struct undelete *u, int64_t current)
     return status;
 }
 
-int undelete_find_in_history(struct undelete *u)
+int undelete_find_revision(struct undelete *u)
 {
     int64_t current;
     int status = undelete_current_revision(u, &current);
@@ -248,11 +248,17 @@ int undelete_find_in_history(struct undelete *u)
                         u->aim.revision, current);
     }
     if (u->aim.revision == 0 && u->aim.time_s == 0) {
-        status = find_latest_deletion(u, current);
-    } else {
-        u->revision = u->aim.revision;
-        status = u->aim.time_s != 0 ? find_revision_at_time(u, current) : CLI_OK;
-        status = status != CLI_OK ? status : undelete_list(u);
+        return find_latest_deletion(u, current);
+    }
+    u->revision = u->aim.revision;
+    return u->aim.time_s != 0 ? find_revision_at_time(u, current) : CLI_OK;
+}
+
+int undelete_find_in_history(struct undelete *u)
+{
+    int status = undelete_find_revision(u);
+    if (status == CLI_OK && (u->aim.revision != 0 || u->aim.time_s != 0)) {
+        status = undelete_list(u);
     }
     status = status != CLI_OK ? status : undelete_mark_existing(u, &u->keys);
     return status != CLI_OK ? status : undelete_load_values(u);
