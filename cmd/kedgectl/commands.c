@@ -34,7 +34,7 @@ static const struct cli_flag globals[] = {
     TIME("command-timeout", "5s", "timeout for the command; backups and defrag have no timeout by default"),
     TIME("keepalive-time", "2s", "idle time before a keepalive ping is sent; values below 10s are raised to 10s"),
     TIME("keepalive-timeout", "6s", "time to wait for a reply to a keepalive ping before closing the connection"),
-    {"write-out", 'w', CLI_STRING, "simple", "fields|json|protobuf|simple|table", false, "output format"},
+    {"write-out", 'w', CLI_STRING, "simple", "fields|json|kubernetes|protobuf|simple|table", false, "output format"},
     BOOL("hex", "print keys, values and IDs in hexadecimal"),
     BOOL("debug", "print the effective settings to standard error"),
     {"max-request-bytes", 0, CLI_INT, "0", NULL, false, "maximum request size in bytes; 0 = 2 MiB"},
@@ -221,6 +221,7 @@ static const struct cli_flag history_flags[] = {
 };
 static const struct cli_flag undelete_flags[] = {
     BOOL("prefix", "all keys that start with <key>"),
+    {"namespace", 0, CLI_STRING, "", NULL, false, "print this Kubernetes namespace and its objects, and write nothing"},
     {"from", 0, CLI_STRING, "", NULL, false,
      "read the keys from a snapshot file, a backup directory or s3://BUCKET/PREFIX"},
     RESTORE_POINT_FLAGS,
@@ -265,7 +266,18 @@ static const char undelete_about[] =
     "A key gets its lease back if the lease still exists. Otherwise it is restored without one, and reported.\n"
     "\n"
     "The values come from the server's history. After a compaction, use --from to read them from a backup. The command\n"
-    "also works against etcd, where --at needs --from.";
+    "also works against etcd, where --at needs --from.\n"
+    "\n"
+    "With --namespace, it takes no key. It prints a Kubernetes namespace as it was before its deletion, for kubectl:\n"
+    "\n"
+    "    kedgectl undelete --namespace shop | kubectl create -f -\n"
+    "\n"
+    "The output includes Secrets. It leaves out Events, Leases, and objects that a restored controller creates again.\n"
+    "An object with a field that kedge does not know is printed only with --allow-incomplete, without that field.";
+
+static const char get_about[] =
+    "With --write-out=kubernetes, it prints each stored Kubernetes object as one line of JSON. It lists the values\n"
+    "that it cannot decode, such as encrypted ones, on standard error, and then exits with 1.";
 
 static const char quota_about[] =
     "A runaway controller can fill the database until all writes fail. A prefix quota prevents this by rejecting new\n"
@@ -430,7 +442,9 @@ static const char txn_about[] =
 static const char watch_about[] =
     "Prints events until interrupted. A command after \"--\" runs for each event, with ETCD_WATCH_REVISION,\n"
     "ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment. You can set ETCDCTL_WATCH_KEY\n"
-    "and ETCDCTL_WATCH_RANGE_END instead of passing the key and the range end as arguments.";
+    "and ETCDCTL_WATCH_RANGE_END instead of passing the key and the range end as arguments.\n"
+    "\n"
+    "With --write-out=kubernetes, each event is one line of JSON with a type and an object, as in the Kubernetes API.";
 
 #define VERB(path, args, brief, about, flags, run) {path, NULL, args, brief, about, flags, false, false, false, run}
 #define TOP(path, group, args, brief, about, flags, run) {path, group, args, brief, about, flags, false, false, false, run}
@@ -439,7 +453,7 @@ static const char watch_about[] =
 #define HIDDEN(path, run) {path, NULL, "", "", NULL, NULL, false, true, false, run}
 
 static const struct cli_command commands[] = {
-    TOP("get", KV, "<key> [range_end]", "Get a key or a range of keys", NULL, get_flags, verb_get),
+    TOP("get", KV, "<key> [range_end]", "Get a key or a range of keys", get_about, get_flags, verb_get),
     TOP("put", KV, "<key> <value>", "Set the value of a key", put_about, put_flags, verb_put),
     TOP("del", KV, "<key> [range_end]", "Delete a key or a range of keys", NULL, del_flags, verb_del),
     TOP("undelete", KV, "<key>", "Restore deleted keys from the history or from a backup", undelete_about,

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 # Only in make prove: it needs Kubernetes, which takes ten minutes to build.
-"""A namespace was deleted by mistake: an API server on `kedgeutl open` gives its objects back, while the real one goes on."""
+"""A namespace is deleted by mistake, and comes back while the control plane runs: from a second API server on `kedgeutl open`,
+and through `kedgectl undelete --namespace`. Every stored object must also decode to what the API server responds."""
 
 import datetime
 import os
@@ -17,10 +18,13 @@ from cluster import Cluster
 from control_plane import KUBECTL, ControlPlane, Refused, name
 from metrics_page import metric
 from ports import free_port
+from stored_objects import documents
 from tally import equal, expect, wait
 
 SHOP = "/api/v1/namespaces/shop"
 KINDS = {"configmaps": 20, "secrets": 20, "services": 10}
+APPS, WIDGETS = "/apis/apps/v1/namespaces/shop", "/apis/example.com/v1/namespaces/shop/widgets"
+TENANTS = "/apis/example.com/v1/tenants"
 
 if not control_plane.is_built() or not programs.is_there(KUBECTL):
     tally.skip_all("no kube-apiserver or kubectl: tests/interop/build.sh kubernetes")
@@ -95,6 +99,112 @@ def bring_back(plane, place, moment):
         opened.wait(30)
 
 
+def define(plane, kind, scope):
+    plural = f"{kind.lower()}s"
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    plane.post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+        "metadata": {"name": f"{plural}.example.com"},
+        "spec": {"group": "example.com", "scope": scope, "names": {"kind": kind, "plural": plural},
+                 "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}]}})
+    wait(f"{plural} are served", lambda: exists(plane, f"/apis/example.com/v1/{plural}"))
+
+
+def exists(plane, path):
+    try:
+        return bool(plane.get(path))
+    except Refused as refused:
+        if refused.status != 404:
+            raise
+        return False
+
+
+def owned(name, owner, controller=False):
+    reference = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": owner["metadata"]["name"],
+                 "uid": owner["metadata"]["uid"], "controller": controller}
+    return {"metadata": {"name": name, "labels": {"of": "shop"}, "ownerReferences": [reference]}, "data": {"n": name}}
+
+
+def make_workloads(plane):
+    """Objects with controllers, owners and dependencies, and custom resources."""
+    define(plane, "Widget", "Namespaced")
+    define(plane, "Tenant", "Cluster")
+    custom = {"apiVersion": "example.com/v1", "spec": {"sizes": [1, 2.5], "text": "\u00e9\x1b"}}
+    tenant = plane.post(TENANTS, custom | {"kind": "Tenant", "metadata": {"name": "tenant"}})
+    plane.post(WIDGETS, custom | {"kind": "Widget", "metadata": {"name": "widget"}})
+    plane.post(f"{SHOP}/serviceaccounts", {"metadata": {"name": "web"}})
+    pod = {"serviceAccountName": "web", "hostUsers": True, "containers": [{
+        "name": "web", "image": "shop:1", "resources": {"limits": {"cpu": "500m"}}, "readinessProbe": {"tcpSocket": {"port": 80}}}]}
+    plane.post(f"{SHOP}/pods", {"metadata": {"name": "bare"}, "spec": pod})
+    labels = {"app": "web"}
+    web = plane.post(f"{APPS}/deployments", {"metadata": {"name": "web"}, "spec": {
+        "replicas": 2, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}})
+    plane.post(f"{SHOP}/configmaps", owned("of-web", web))
+    plane.post(f"{SHOP}/configmaps", owned("of-tenant", tenant, controller=True))
+    wait("the Deployment has its Pods", lambda: len(plane.get(f"{SHOP}/pods")["items"]) == 3)
+    return web
+
+
+def workloads(plane):
+    paths = (f"{APPS}/deployments/web", f"{WIDGETS}/widget", f"{SHOP}/pods/bare", f"{SHOP}/configmaps/of-tenant")
+    return [(o.get("spec"), o["metadata"].get("ownerReferences")) for o in map(plane.get, paths)]
+
+
+def resource_paths(plane):
+    """The path of each API group's preferred version, and the resource, for each kind."""
+    versions = ["v1"] + [group["preferredVersion"]["groupVersion"] for group in plane.get("/apis")["groups"]]
+    prefixes = {version: "/api/v1" if version == "v1" else f"/apis/{version}" for version in versions}
+    return {(version.rpartition("/")[0], r["kind"]): (prefix, r["name"])
+            for version, prefix in prefixes.items() for r in plane.get(prefix)["resources"] if "/" not in r["name"]}
+
+
+def compare_with_api_server(plane, member):
+    result = programs.ctl(member, "get", "/registry/", "--prefix", "-w", "kubernetes")
+    equal("every stored value is decoded", (result.status, result.errors), (0, ""))
+    paths, compared, converted = resource_paths(plane), [], []
+    for stored in documents(result.out):
+        meta, kind = stored["metadata"], stored["kind"]
+        if kind == "RangeAllocation" or "name" not in meta:  # the API server's own records, which it does not serve
+            continue
+        prefix, resource = paths[stored["apiVersion"].rpartition("/")[0], kind]
+        path = "/".join([prefix, *(["namespaces", meta["namespace"]] if "namespace" in meta else []), resource, meta["name"]])
+        served = plane.get(path) if exists(plane, path) else None
+        if served is None or served["metadata"]["resourceVersion"] != meta["resourceVersion"]:
+            newer = served is None or int(served["metadata"]["resourceVersion"]) > int(meta["resourceVersion"])
+            expect(f"{path} has changed since", newer)
+        elif served["apiVersion"] != stored["apiVersion"]:  # stored in a version that is not served
+            equal(f"the metadata of {path}", meta, served["metadata"])
+            converted.append(kind)
+        else:
+            equal(path, stored, served)
+            compared.append(kind)
+    print(f"{len(compared)} objects of {len(set(compared))} kinds are equal; converted: {sorted(set(converted))}")
+    wanted = {"Pod", "Deployment", "Secret", "Service", "ClusterRole", "Widget", "Tenant", "APIService", "CustomResourceDefinition"}
+    equal("kinds that were not compared", wanted - set(compared + converted), set())
+
+
+def lose_and_undelete(plane, member, old_owner, *source):
+    before = content(plane), workloads(plane)
+    plane.delete(SHOP)
+    wait("the namespace is gone", lambda: is_gone(plane), 120)
+    if source:
+        gone = time.time()
+        wait("the archive has the deletion", lambda: metric(member, "kedge_backup_log_timestamp_seconds") >= gone)
+    undelete = f"{programs.KEDGECTL} --endpoints={member.endpoint} undelete --namespace shop {' '.join(source)}"
+    done = subprocess.run(["bash", "-c", f"{undelete} | {kubectl(plane, 'create -f -')}; exit ${{PIPESTATUS[0]}}"],
+                          capture_output=True, text=True, check=False, env=programs.environment())
+    equal(f"the exit status of undelete: {done.stderr}", done.returncode, 0)
+    # Controllers give a new namespace some objects at once, such as its default ServiceAccount.
+    equal("what kubectl refuses", [line for line in done.stderr.splitlines() if "rror" in line and "(AlreadyExists)" not in line], [])
+
+    # The garbage collector sees this object after the restored ones. Twice, so that it has also finished with those.
+    for _ in range(2):
+        plane.post(f"{SHOP}/configmaps", owned("garbage", old_owner))
+        wait("an object of the old Deployment is collected", lambda: not exists(plane, f"{SHOP}/configmaps/garbage"), 120)
+    equal("the objects are as they were", (content(plane), workloads(plane)), before)
+    wait("the Deployment has its Pods again", lambda: len(plane.get(f"{SHOP}/pods")["items"]) == 3)
+    equal("ReplicaSets", len(plane.get(f"{APPS}/replicasets")["items"]), 1)
+
+
 def main(place):
     cluster = Cluster(1, f"--backup-dir={place}", "--backup-log=1s")
     plane = ControlPlane(cluster)
@@ -118,6 +228,12 @@ def main(place):
         life.end()
         expect("the real one went on", life.count > so_far, life.count)
         print(f"{life.count} writes beside it, the longest took {life.longest * 1000:.0f} ms")
+        member, web = cluster.members[0], make_workloads(plane)
+        compare_with_api_server(plane, member)
+        lose_and_undelete(plane, member, web)
+        web = plane.get(f"{APPS}/deployments/web")
+        plane.patch(f"{SHOP}/configmaps/of-web", owned("of-web", web))
+        lose_and_undelete(plane, member, web, f"--from={place}")
     except Exception as error:
         raise AssertionError(plane.last_words() + cluster.last_words()) from error
     finally:

@@ -6,6 +6,7 @@
 #include "base/text/redact.h"
 #include "cmd/common/output/json.h"
 #include "cmd/kedgectl/status/usage.h"
+#include "cmd/kedgectl/undelete/namespace.h"
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/identity.h"
 #include "cmd/kedgeutl/restore_point.h"
@@ -37,7 +38,7 @@ static int parse_aim(struct cli_call *call, struct backup_restore_goal *aim)
 static int parse_range(struct cli_call *call, struct undelete *u)
 {
     if (call->arg_count != 1) {
-        return cli_fail(CLI_BAD_ARGS, "undelete takes one key, or one prefix with --prefix");
+        return cli_fail(CLI_BAD_ARGS, "undelete takes one key, one prefix with --prefix, or --namespace");
     }
     const struct bytes registry = bytes_str("/registry/"), key = cli_arg(call, 0);
     bool prefix = cli_bool(call, "prefix");
@@ -52,7 +53,7 @@ static int parse_range(struct cli_call *call, struct undelete *u)
             CLI_ERROR,
             "%s %s /registry/, where Kubernetes stores its objects. Writing there bypasses the API server's "
             "validation and admission, and controllers may delete the objects again. Recover them through "
-            "the API server instead: see docs/guides/restore.md. To "
+            "the API server instead, with --namespace: see docs/guides/restore.md. To "
             "write the keys anyway, add --force",
             u->range, bytes_has_prefix(key, registry) ? "is under" : "covers");
     }
@@ -68,7 +69,8 @@ static int parse_source(struct cli_call *call, struct undelete *u)
     }
     for (size_t i = 0; i < sizeof backup_flags / sizeof backup_flags[0] && *u->from == '\0'; i++) {
         const char *name = backup_flags[i].name;
-        if (strcmp(name, "at") != 0 && strcmp(name, "revision") != 0 && cli_given(call, name)) {
+        bool for_objects = strcmp(name, "allow-incomplete") == 0 && cli_given(call, "namespace");
+        if (strcmp(name, "at") != 0 && strcmp(name, "revision") != 0 && !for_objects && cli_given(call, name)) {
             return cli_fail(CLI_BAD_ARGS, "--%s needs --from", name);
         }
     }
@@ -213,7 +215,6 @@ static int run(struct undelete *u)
     if (p->format != PRINT_SIMPLE && p->format != PRINT_JSON) {
         return cli_fail(CLI_BAD_FEATURE, "only simple and json are supported as output formats");
     }
-    u->progress_ns = clock_monotonic_ns();
     int status = *u->from == '\0' ? undelete_find_in_history(u) : undelete_find_in_backup(u);
     if (status == CLI_OK && undelete_count(&u->keys, UNDELETE_UNTOUCHED) == u->keys.count) {
         return fail_nothing_deleted(u);
@@ -235,14 +236,16 @@ static int run(struct undelete *u)
 int verb_undelete(struct cli_call *call)
 {
     struct undelete u = {.arena = &call->arena};
-    int status = parse_range(call, &u);
+    const bool objects = cli_given(call, "namespace");
+    int status = objects ? namespace_parse(call, &u) : parse_range(call, &u);
     status = status != CLI_OK ? status : parse_aim(call, &u.aim);
     status = status != CLI_OK ? status : parse_source(call, &u);
     status = status != CLI_OK ? status : session_open(&u.session, call);
     if (status != CLI_OK) {
         return status;
     }
-    status = run(&u);
+    u.progress_ns = clock_monotonic_ns();
+    status = objects ? namespace_undelete(&u) : run(&u);
     free(u.keys.items);
     return session_end(&u.session, status);
 }

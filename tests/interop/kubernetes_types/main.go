@@ -173,7 +173,8 @@ func read(version string) *table {
 		}
 	}
 	// The core group also registers these.
-	for _, name := range strings.Fields("APIGroup APIVersions Status CreateOptions DeleteOptions GetOptions ListOptions PatchOptions UpdateOptions") {
+	const shared = "APIGroup APIVersions Status CreateOptions DeleteOptions GetOptions ListOptions PatchOptions UpdateOptions"
+	for _, name := range strings.Fields(shared) {
 		r.kinds[[2]string{"v1", name}] = r.message(r.load(meta).types[name])
 	}
 	return r.table
