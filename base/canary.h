@@ -39,6 +39,9 @@
     X(NEWEST_LINEAGE_WINS, "a restore takes the lineage with the newest timestamp")                                    \
     X(BACKUP_WITHOUT_BARRIER, "a member that is behind takes a backup")                                                \
     X(FAILED_SAVE_DELETES, "a failed save deletes the object that had the name")                                       \
+    X(WRITES_DATED_BY_APPLY, "a member dates a write by the time at which it applies it")                              \
+    X(ARCHIVE_KEEPS_TIMER, "a member archives on a follower's timer after the leader has failed or changed")           \
+    X(STOP_WITHOUT_ARCHIVING, "a clean stop leaves the last writes out of the WAL archive")                            \
     X(REPAIR_ACROSS_HISTORIES, "a member repairs itself from a cluster of another history")                            \
     X(RESTART_COSTS_QUORUM, "a corrupt member that still serves restarts without regard for the repair or the quorum") \
     X(HISTORIES_NOT_FENCED, "members of different histories accept each other")                                        \

@@ -45,6 +45,7 @@ static bool start_entry(struct core *core)
         .arena = &core->apply.arena,
         .now_ms = core->now_ms,
         .wall_s = core->wall_ms / 1000,
+        .late = !core_ready(core) || core->now_ms < core->apply.late_until_ms,
     };
     core->apply.begun_ns = core->clock_ns;
     core->apply.foreign = false;
@@ -277,13 +278,27 @@ static bool apply_entries(struct core *core)
     return true;
 }
 
+/* A member catches up after it was cut off, paused or overloaded, as it does before it is ready. */
+static void notice_lateness(struct core *core)
+{
+    bool behind = core->leader == RAFT_NONE || core->now_ms < core->proposals.held_until_ms ||
+                  core->now_ms > core->apply.drained_ms + core->config.election_ms;
+    if (behind && core_ready(core)) {
+        core->apply.late_until_ms = core->now_ms + core->config.election_ms;
+    }
+}
+
 bool apply_slice(struct core *core)
 {
     uint64_t before = core->applied;
+    notice_lateness(core);
     if (core->applied < core->commit) {
         core->clock_ns = core_clock_ns(core);
     }
     bool room = apply_entries(core); /* if false, the entry may already have worked on the bulk delete */
+    if (core->applied >= core->commit) {
+        core->apply.drained_ms = core->now_ms;
+    }
     if (core->applied > before) {
         raft_applied(core->raft, core->applied);
         forwarded_stand(core);

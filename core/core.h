@@ -10,7 +10,7 @@
  * that starts it returns an error, or `done` is called later (never from inside that function), or core_cancel
  * cancels it. `done` may free the request and start others.
  *
- * Single-threaded. Times are milliseconds of a monotonic clock; wall time is only used for request ids. */
+ * Single-threaded. Times are milliseconds of a monotonic clock; wall time only dates requests and events. */
 #ifndef CORE_CORE_H
 #define CORE_CORE_H
 

@@ -140,6 +140,8 @@ struct apply {
     struct arena arena;
     struct arena spent;          /* the memory of large entries, freed a few blocks per turn */
     uint64_t members_changed_at; /* index of the last applied membership change */
+    uint64_t drained_ms;         /* when all committed entries were last applied */
+    uint64_t late_until_ms;      /* until then, an entry may have been committed long before it is applied */
 };
 
 /* --- the backend -------------------------------------------------------------------------------------------------- */

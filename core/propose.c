@@ -11,6 +11,7 @@
 /* The protobuf tags (field number and wire type) of InternalRaftRequest and its RequestHeader. */
 enum { PUT_TAG = 4 << 3 | 2, DELETE_TAG = 5 << 3 | 2, TXN_TAG = 6 << 3 | 2, HEADER_TAG = 100 << 3 | 2 };
 enum { HEADER_ID_TAG = 1 << 3, HEADER_NAME_TAG = 2 << 3 | 2, HEADER_REVISION_TAG = 3 << 3 };
+enum { HEADER_TIME_TAG = 1000 << 3 };
 
 static struct core_request **bucket(struct core *core, uint64_t id)
 {
@@ -114,6 +115,7 @@ static struct shared *encode_around(const Etcdserverpb__RequestHeader *header, u
     size_t len = 1 + varint_size(header->id);
     len += name.len == 0 ? 0 : 1 + varint_size(name.len) + name.len;
     len += header->auth_revision == 0 ? 0 : 1 + varint_size(header->auth_revision);
+    len += header->time == 0 ? 0 : varint_size(HEADER_TIME_TAG) + varint_size((uint64_t)header->time);
     struct shared *data =
         shared_new(1 + varint_size(request.len) + request.len + varint_size(HEADER_TAG) + varint_size(len) + len);
     uint8_t *at = put_bytes(data->data, tag, request);
@@ -121,6 +123,7 @@ static struct shared *encode_around(const Etcdserverpb__RequestHeader *header, u
     at = put_number(at, HEADER_ID_TAG, header->id);
     at = name.len == 0 ? at : put_bytes(at, HEADER_NAME_TAG, name);
     at = header->auth_revision == 0 ? at : put_number(at, HEADER_REVISION_TAG, header->auth_revision);
+    at = header->time == 0 ? at : put_number(at, HEADER_TIME_TAG, (uint64_t)header->time);
     CHECK(at == data->data + data->len);
     return data;
 }
@@ -256,6 +259,13 @@ static bool stores_nothing(const Etcdserverpb__InternalRaftRequest *internal)
            (internal->alarm != NULL && internal->alarm->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET);
 }
 
+/* A request arrives between two turns, and the last turn of an idle member may be long ago. */
+static int64_t wall_now_s(const struct core *core)
+{
+    uint64_t now_ms = core_clock_ns(core) / 1000000;
+    return (core->wall_ms + (int64_t)(now_ms > core->now_ms ? now_ms - core->now_ms : 0)) / 1000;
+}
+
 int propose_internal(struct core *core, struct core_request *request, Etcdserverpb__InternalRaftRequest *internal,
                      enum propose_kind kind)
 {
@@ -270,6 +280,7 @@ int propose_internal(struct core *core, struct core_request *request, Etcdserver
     request->id = core_next_id(core);
     request->kind = core_kind_of_entry(&internal->base);
     header.id = request->id;
+    header.time = wall_now_s(core);
     if (request->who.name != NULL) {
         header.username = (char *)(uintptr_t)request->who.name;
         header.auth_revision = request->who.revision;

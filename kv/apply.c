@@ -34,7 +34,7 @@ static void skip(struct kv_apply *apply, const char *reason)
 }
 
 /* message: NULL if the entry could not be decoded. */
-static void decoded(struct kv_apply *apply, ProtobufCMessage *message, const struct pb_fault *fault)
+static void decoded(struct kv *kv, struct kv_apply *apply, ProtobufCMessage *message, const struct pb_fault *fault)
 {
     apply->state = STATE_START;
     if (message == NULL) {
@@ -52,19 +52,20 @@ static void decoded(struct kv_apply *apply, ProtobufCMessage *message, const str
     if (apply->request_id == 0 && apply->request->header != NULL) {
         apply->request_id = apply->request->header->id;
     }
+    kv_note_time(kv, apply);
 }
 
 /* Decodes at most `fields` more fields of a long entry. */
-static void decode(struct kv_apply *apply, size_t fields)
+static void decode(struct kv *kv, struct kv_apply *apply, size_t fields)
 {
     struct pb_fault fault = {0};
     ProtobufCMessage *message;
     if (pb_unpacker_step(apply->work, fields, &message, &fault) != KV_MORE) {
-        decoded(apply, message, &fault);
+        decoded(kv, apply, message, &fault);
     }
 }
 
-static void begin_normal(struct kv_apply *apply)
+static void begin_normal(struct kv *kv, struct kv_apply *apply)
 {
     if (apply->data.len == 0) {
         return; /* a new leader's first entry */
@@ -73,12 +74,12 @@ static void begin_normal(struct kv_apply *apply)
     if (apply->data.len <= LONG_ENTRY_BYTES) {
         struct pb_fault fault = {0};
         ProtobufCMessage *message = pb_unpack(type, apply->data, apply->arena, &fault);
-        decoded(apply, message, &fault);
+        decoded(kv, apply, message, &fault);
         return;
     }
     apply->work = pb_unpacker_new(type, apply->data, apply->arena);
     apply->state = STATE_DECODE;
-    decode(apply, FIELDS_PER_BUDGET * KV_BUDGET);
+    decode(kv, apply, FIELDS_PER_BUDGET * KV_BUDGET);
 }
 
 static void begin_conf_change(struct kv_apply *apply)
@@ -93,29 +94,16 @@ static void begin_conf_change(struct kv_apply *apply)
     apply->work = (void *)change;
 }
 
-static void note_time(struct kv *kv, const struct kv_apply *apply)
-{
-    const struct moment now = {.time_s = apply->wall_s, .index = kv->applied_index, .revision = kv->revision};
-    struct timeline_change change;
-    if (apply->wall_s > 0 && apply->index > kv->applied_index && timeline_note(&kv->timeline, now, &change)) {
-        batch_put(kv, BACKEND_KEDGE, change.put.key, change.put.value);
-        if (change.gone.key.len > 0) {
-            batch_delete(kv, BACKEND_KEDGE, change.gone.key);
-        }
-    }
-}
-
 void kv_apply_begin(struct kv *kv, struct kv_apply *apply)
 {
     CHECK(!kv->applying, "an entry is being applied");
     CHECK(apply->index > 0, "an entry without an index");
     kv->applying = true;
-    note_time(kv, apply);
     apply->state = STATE_START;
     if (apply->type == KV_ENTRY_CONF_CHANGE) {
         begin_conf_change(apply);
     } else if (apply->type == KV_ENTRY_NORMAL) {
-        begin_normal(apply);
+        begin_normal(kv, apply);
     } else {
         skip(apply, "etcd never proposes a ConfChangeV2");
     }
@@ -539,7 +527,7 @@ static int proceed(struct kv *kv, struct kv_apply *apply, size_t *budget)
 {
     switch ((enum state)apply->state) {
     case STATE_DECODE:
-        decode(apply, *budget * FIELDS_PER_BUDGET);
+        decode(kv, apply, *budget * FIELDS_PER_BUDGET);
         *budget = 0;
         return KV_MORE;
     case STATE_DELETE:

@@ -150,6 +150,7 @@ void kv_changes_end(struct kv_changes *changes);
 /* Map a revision to the time of its write, and a time to a revision (kv/usage/timeline.h). */
 int64_t kv_time_of(struct kv *kv, int64_t revision);
 int kv_moment_at(struct kv *kv, int64_t time_s, struct moment *out);
+int64_t kv_last_write_s(const struct kv *kv); /* no applied request is dated later; 0 = none is dated */
 
 int64_t kv_revision(const struct kv *kv);
 int64_t kv_compact_revision(const struct kv *kv);
@@ -239,6 +240,7 @@ struct kv_apply {
     bool wanted;                 /* a client waits on this member; set it between steps, once request_id is known */
     uint64_t now_ms;             /* monotonic, for the lease clock */
     int64_t wall_s;              /* Unix time, for the timeline; 0 = record no time */
+    bool late;                   /* this member is catching up, so the entry may be much older than wall_s */
     struct kv_deferred deferred; /* of the response; set above_bytes together with `wanted` */
 
     /* out, after kv_apply_begin. A long entry needs a few more steps to be decoded, which change nothing. */

@@ -129,4 +129,7 @@ static inline struct revision index_change_revision(const struct index_change *c
     return (struct revision){change->main, change->sub};
 }
 
+/* usage/times.c. Call it once the request is decoded, before it changes anything. */
+void kv_note_time(struct kv *kv, const struct kv_apply *apply);
+
 #endif

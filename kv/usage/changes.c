@@ -60,25 +60,3 @@ bool kv_changes_step(struct kv *kv, struct kv_changes *changes, size_t budget)
     }
     return key == NULL;
 }
-
-int64_t kv_time_of(struct kv *kv, int64_t revision)
-{
-    struct backend_read *read;
-    if (backend_read_begin(kv->backend, &read) != 0) {
-        return 0;
-    }
-    int64_t time_s = timeline_time(&kv->timeline, read, revision);
-    backend_read_end(read);
-    return time_s;
-}
-
-int kv_moment_at(struct kv *kv, int64_t time_s, struct moment *out)
-{
-    struct backend_read *read;
-    int error = backend_read_begin(kv->backend, &read);
-    if (error == 0) {
-        error = timeline_at(&kv->timeline, read, time_s, out);
-        backend_read_end(read);
-    }
-    return error;
-}

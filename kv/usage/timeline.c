@@ -1,5 +1,5 @@
 /* Stores the timeline. A record's key is "time" plus the log index of its first moment. Its value is the moments,
- * delta-encoded at five to seven bytes each. */
+ * delta-encoded at five to seven bytes each. A late moment is stored twice, which older releases read as one. */
 #include "kv/usage/timeline.h"
 
 #include "base/error.h"
@@ -10,6 +10,8 @@
 #define MOMENT_MAX 30
 
 enum { PREFIX_LEN = sizeof PREFIX - 1, KEY_LEN = PREFIX_LEN + 8 };
+
+static const uint8_t REPEAT[3] = {0}; /* encodes the previous moment again */
 
 /* --- encoding ----------------------------------------------------------------------------------------------------- */
 
@@ -27,6 +29,9 @@ static void append(struct buffer *row, const struct moment *before, const struct
     len += varint_put(at + len, moment->index - before->index);
     len += varint_put(at + len, (uint64_t)moment->revision - (uint64_t)before->revision);
     row->len += len;
+    if (moment->late) {
+        buffer_append(row, REPEAT, sizeof REPEAT);
+    }
 }
 
 static bool take_number(struct bytes *row, uint64_t *number)
@@ -46,6 +51,8 @@ static bool next(struct bytes *row, struct moment *moment)
         return false;
     }
     *moment = (struct moment){.time_s = (int64_t)time_s, .index = index, .revision = (int64_t)revision};
+    moment->late = bytes_has_prefix(*row, bytes_of(REPEAT, sizeof REPEAT));
+    *row = bytes_skip(*row, moment->late ? sizeof REPEAT : 0);
     return true;
 }
 
@@ -56,15 +63,19 @@ static void add_row(struct timeline *t, struct moment first)
     if ((t->count & (t->count - 1)) == 0) {
         t->rows = mem_realloc(t->rows, (t->count == 0 ? 1 : t->count * 2) * sizeof *t->rows);
     }
-    t->rows[t->count++] = first;
+    t->rows[t->count++] = (struct timeline_row){.first = first};
 }
 
 /* Skips records in an unknown format, which a later release may have written. */
 static bool load_row(void *arg, struct bytes key, struct bytes value)
 {
+    struct timeline *t = arg;
     struct moment first = {0};
     if (key.len == KEY_LEN && next(&value, &first) && first.index == get_be64(key.data + PREFIX_LEN)) {
-        add_row(arg, first);
+        add_row(t, first);
+        t->last = first;
+        while (next(&value, &t->last)) {
+        }
     }
     return bytes_has_prefix(key, bytes_str(PREFIX)); /* the timeline's keys are contiguous */
 }
@@ -76,46 +87,62 @@ int timeline_load(struct timeline *t, struct backend_read *read)
 
 void timeline_free(struct timeline *t)
 {
+    for (size_t i = 0; i < t->count; i++) {
+        buffer_free(&t->rows[i].unstored);
+    }
     free(t->rows);
-    buffer_free(&t->last_row);
     *t = (struct timeline){0};
 }
 
-bool timeline_note(struct timeline *t, struct moment moment, struct timeline_change *out)
+/* A record is complete in the backend once the backend has the entries before the next record. */
+static void forget_stored(struct timeline *t, uint64_t stored_index)
 {
-    bool back = moment.time_s < t->last.time_s;
-    if (moment.time_s == t->last.time_s || (back && moment.time_s + STANDS_STILL_S >= t->last.time_s)) {
+    for (size_t i = 0; i + 1 < t->count; i++) {
+        if (t->rows[i + 1].first.index <= stored_index) {
+            buffer_free(&t->rows[i].unstored);
+        }
+    }
+}
+
+bool timeline_note(struct timeline *t, struct moment moment, int64_t now_s, uint64_t stored_index,
+                   struct timeline_change *out)
+{
+    bool back = now_s + STANDS_STILL_S < t->last.time_s;
+    if (moment.time_s <= t->last.time_s && !back) {
         return false;
     }
     *out = (struct timeline_change){0};
     if (t->last_count == 0 || t->last_count == TIMELINE_ROW || back) { /* times must ascend within a record */
-        t->last_row.len = t->last_count = 0;
+        t->last_count = 0;
         t->last = (struct moment){0};
         add_row(t, moment);
+        forget_stored(t, stored_index);
     }
     if (t->count > TIMELINE_ROWS) {
-        out->gone = (struct backend_op){BACKEND_DELETE, BACKEND_KEDGE, row_key(out->keys[1], t->rows[0].index), {0}};
+        struct bytes oldest = row_key(out->keys[1], t->rows[0].first.index);
+        out->gone = (struct backend_op){BACKEND_DELETE, BACKEND_KEDGE, oldest, {0}};
+        buffer_free(&t->rows[0].unstored);
         memmove(t->rows, t->rows + 1, --t->count * sizeof *t->rows);
     }
-    append(&t->last_row, &t->last, &moment);
+    struct timeline_row *row = &t->rows[t->count - 1];
+    append(&row->unstored, &t->last, &moment);
     t->last = moment;
     t->last_count++;
-    struct bytes key = row_key(out->keys[0], t->rows[t->count - 1].index);
-    out->put = (struct backend_op){BACKEND_PUT, BACKEND_KEDGE, key, buffer_bytes(&t->last_row)};
+    struct bytes key = row_key(out->keys[0], row->first.index);
+    out->put = (struct backend_op){BACKEND_PUT, BACKEND_KEDGE, key, buffer_bytes(&row->unstored)};
     return true;
 }
 
 /* --- looking up --------------------------------------------------------------------------------------------------- */
 
-/* A record that is not committed yet reads as empty. */
 static int row_at(const struct timeline *t, struct backend_read *read, size_t i, struct bytes *row)
 {
     uint8_t key[KEY_LEN];
-    *row = buffer_bytes(&t->last_row);
-    if (i + 1 == t->count && t->last_count > 0) {
+    *row = buffer_bytes(&t->rows[i].unstored);
+    if (row->len > 0) {
         return 0;
     }
-    int error = backend_get(read, BACKEND_KEDGE, row_key(key, t->rows[i].index), row);
+    int error = backend_get(read, BACKEND_KEDGE, row_key(key, t->rows[i].first.index), row);
     row->len = error == 0 ? row->len : 0;
     return error == ERR_ABSENT ? 0 : error;
 }
@@ -125,12 +152,13 @@ int timeline_at(const struct timeline *t, struct backend_read *read, int64_t tim
     struct moment at = {0};
     struct bytes row;
     size_t i = t->count;
-    while (i > 0 && t->rows[i - 1].time_s >= time_s) {
+    while (i > 0 && t->rows[i - 1].first.time_s >= time_s) {
         i--;
     }
     if (i == 0) {
-        *out = t->count == 0 ? at : t->rows[0];
-        return out->time_s == time_s ? 0 : ERR_ABSENT;
+        *out = t->count == 0 ? at : t->rows[0].first;
+        /* The writes before the first moment may be from the same second. */
+        return out->time_s == time_s && out->revision <= 1 ? 0 : ERR_ABSENT;
     }
     int error = row_at(t, read, i - 1, &row);
     while (error == 0 && next(&row, &at)) {
@@ -139,7 +167,7 @@ int timeline_at(const struct timeline *t, struct backend_read *read, int64_t tim
             return 0;
         }
     }
-    *out = i < t->count ? t->rows[i] : (struct moment){time_s, UINT64_MAX, INT64_MAX};
+    *out = i < t->count ? t->rows[i].first : (struct moment){time_s, UINT64_MAX, INT64_MAX, false};
     return error;
 }
 
@@ -148,7 +176,7 @@ int64_t timeline_time(const struct timeline *t, struct backend_read *read, int64
     size_t low = 0, high = t->count; /* binary search for the first record that starts at or after the revision */
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (t->rows[middle].revision < revision) {
+        if (t->rows[middle].first.revision < revision) {
             low = middle + 1;
         } else {
             high = middle;
@@ -159,9 +187,9 @@ int64_t timeline_time(const struct timeline *t, struct backend_read *read, int64
     if (low == 0 || row_at(t, read, low - 1, &row) != 0) {
         return 0;
     }
-    int64_t time_s = t->rows[low - 1].time_s;
+    int64_t time_s = 0;
     while (next(&row, &at) && at.revision < revision) {
-        time_s = at.time_s;
+        time_s = at.late ? 0 : at.time_s;
     }
     return time_s;
 }

@@ -82,6 +82,7 @@ static void apply(struct kv_fixture *bed, enum kv_entry_type type, struct bytes 
         .wanted = wanted,
         .deferred.above_bytes = bed->defer_above_bytes,
         .wall_s = bed->wall_s,
+        .late = bed->late,
     };
     kv_apply_begin(bed->kv, &bed->apply);
     int progress;

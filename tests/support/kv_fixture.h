@@ -22,6 +22,7 @@ struct kv_fixture {
     struct auth_who who;           /* who proposes what comes next; name NULL = nobody has said */
     uint64_t index, term;          /* of the last entry */
     int64_t wall_s;                /* 0 = nothing notes the time */
+    bool late;                     /* kv_apply.late */
     struct kv_fixture_logged *log; /* all entries so far */
     size_t log_count, log_capacity;
 };

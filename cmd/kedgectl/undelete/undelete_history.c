@@ -231,7 +231,10 @@ static int find_revision_at_time(struct undelete *u, int64_t current)
         return cli_fail(CLI_ERROR,
                         "the server's history does not reach back to %s: %s. Pass --revision, or add --from with a "
                         "backup directory or an s3:// destination",
-                        time, u->revision < first.compacted ? "it is compacted" : "the times are not recorded");
+                        time,
+                        u->revision < first.compacted
+                            ? "it is compacted"
+                            : "this member does not know the times of those writes, but another member may");
     }
     return status;
 }

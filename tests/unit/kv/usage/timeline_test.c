@@ -1,6 +1,7 @@
 #include "kv/usage/timeline.h"
 
 #include "base/error.h"
+#include "base/pb/pb.h"
 #include "tests/support/kv_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,7 +19,7 @@ struct bed {
 static bool note(struct bed *bed, int64_t time_s, uint64_t index, int64_t revision)
 {
     struct timeline_change change;
-    if (!timeline_note(&bed->timeline, (struct moment){time_s, index, revision}, &change)) {
+    if (!timeline_note(&bed->timeline, (struct moment){time_s, index, revision, false}, time_s, index, &change)) {
         return false;
     }
     if (bed->whole_rows && bed->timeline.last_count < TIMELINE_ROW && change.gone.key.len == 0) {
@@ -68,7 +69,7 @@ static void check_a_short_one(struct bed *bed)
     assert_int_equal(time_of(bed, 9), 1004); /* nothing was written in 1003 */
     assert_int_equal(time_of(bed, 99), 1004);
     assert_int_equal(revision_at(bed, 999), -1);
-    assert_int_equal(revision_at(bed, 1000), 5);
+    assert_int_equal(revision_at(bed, 1000), -1); /* revision 5 may be from that second too */
     assert_int_equal(revision_at(bed, 1001), 8);
     assert_int_equal(revision_at(bed, 1004), 8);
     assert_int_equal(revision_at(bed, 1005), INT64_MAX);
@@ -180,6 +181,80 @@ static void test_the_state_machine_keeps_one(void **state)
     kv_fixture_close(&bed);
 }
 
+/* proposed_s 0: as etcd proposes it. */
+static void put_proposed_at(struct kv_fixture *bed, int64_t proposed_s)
+{
+    Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    int error;
+    put.key = (ProtobufCBinaryData){1, (uint8_t *)"k"};
+    header.time = proposed_s;
+    request.header = &header;
+    request.put = &put;
+    kv_fixture_entry(bed, KV_ENTRY_NORMAL, pb_pack(&request.base, &bed->arena), &error);
+    assert_int_equal(error, 0);
+}
+
+static void test_a_member_that_catches_up_records_the_times_of_the_proposals(void **state)
+{
+    (void)state;
+    struct kv_fixture bed = {.wall_s = 9000, .late = true};
+    kv_fixture_open(&bed, &(struct kv_config){0});
+    for (int64_t i = 0; i < 3 * TIMELINE_ROW; i++) { /* several records, of which the backend has none yet */
+        put_proposed_at(&bed, 5000 + i);
+    }
+    for (int64_t i = 0; i < 3 * TIMELINE_ROW; i++) {
+        assert_int_equal(kv_time_of(bed.kv, 2 + i), 5000 + i);
+    }
+    kv_fixture_close(&bed);
+}
+
+static void test_a_wrong_clock_of_the_proposer_does_not_disorder_the_times(void **state)
+{
+    (void)state;
+    struct kv_fixture bed = {.wall_s = 5000};
+    kv_fixture_open(&bed, &(struct kv_config){0});
+    put_proposed_at(&bed, 999999); /* 2 */
+    kv_fixture_commit(&bed);
+    kv_fixture_crash(&bed, 0);
+    bed.wall_s = 5002;
+    put_proposed_at(&bed, 10);
+    put_proposed_at(&bed, 5001); /* 4 */
+    assert_int_equal(kv_time_of(bed.kv, 2), 5000);
+    assert_int_equal(kv_time_of(bed.kv, 3), 5000);
+    assert_int_equal(kv_time_of(bed.kv, 4), 5001);
+    kv_fixture_close(&bed);
+}
+
+static void test_a_write_without_a_time_that_is_applied_late_has_no_time(void **state)
+{
+    (void)state;
+    struct kv_fixture bed = {.wall_s = 5000};
+    struct moment moment;
+    kv_fixture_open(&bed, &(struct kv_config){0});
+    put_proposed_at(&bed, 0); /* 2 */
+    bed.wall_s = 5100;
+    bed.late = true;
+    put_proposed_at(&bed, 0);
+    bed.wall_s = 5101;
+    bed.late = false;
+    put_proposed_at(&bed, 0); /* 4 */
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(kv_time_of(bed.kv, 2), 5000);
+        assert_int_equal(kv_time_of(bed.kv, 3), 0);
+        assert_int_equal(kv_time_of(bed.kv, 4), 5101);
+        assert_int_equal(kv_moment_at(bed.kv, 5050, &moment), 0);
+        assert_true(moment.late);
+        assert_int_equal(kv_moment_at(bed.kv, 5101, &moment), 0);
+        assert_false(moment.late);
+        assert_int_equal(moment.revision, 3);
+        kv_fixture_commit(&bed);
+        kv_fixture_crash(&bed, 0);
+    }
+    kv_fixture_close(&bed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +263,9 @@ int main(void)
         cmocka_unit_test(test_a_clock_that_is_set_back),
         cmocka_unit_test(test_what_is_not_understood_is_passed_over),
         cmocka_unit_test(test_the_state_machine_keeps_one),
+        cmocka_unit_test(test_a_member_that_catches_up_records_the_times_of_the_proposals),
+        cmocka_unit_test(test_a_wrong_clock_of_the_proposer_does_not_disorder_the_times),
+        cmocka_unit_test(test_a_write_without_a_time_that_is_applied_late_has_no_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
