@@ -59,8 +59,7 @@ static struct core_config core_settings(struct member *member, bool have_log)
         .heartbeat_ms = (uint32_t)config->heartbeat_interval_ms,
         .election_ms = (uint32_t)config->election_timeout_ms,
         .batch_interval_ms = (uint32_t)(config->backend_batch_interval_ns / 1000000),
-        /* The WAL archive takes only what the backend has committed, so deferring would make it lag. */
-        .defer_small_batches = config->backend_batch_interval_ns == 0 && config->backup_log_ns == 0,
+        .defer_small_batches = config->backend_batch_interval_ns == 0,
         .snapshot_count = config->snapshot_count,
         .checkpoints_told = config->etcd_readable,
         .strict_reconfig = config->strict_reconfig_check,

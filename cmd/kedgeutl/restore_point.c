@@ -80,6 +80,10 @@ static const char *cut_at_time(struct arena *arena, struct restore_point *past)
                             redact_url(arena, past->file));
     }
     past->at_revision = backup_manifest_revision_at(backup, past->aim.time_s, &past->reached.time_s);
+    const char *warning = backup_time_warning(arena, past->aim.time_s, backup_cut_complete_s(backup, past->aim.time_s));
+    if (past->at_revision != 0 && warning != NULL) {
+        fprintf(stderr, "Warning: %s\n", warning);
+    }
     return past->at_revision != 0 ? NULL
                                   : arena_printf(arena, "%s covers only %s to %s", redact_url(arena, past->file),
                                                  backup_time_text(arena, backup_manifest_since_s(backup)),

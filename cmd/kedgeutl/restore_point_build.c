@@ -150,6 +150,7 @@ const char *restore_point_build(struct arena *arena, const char *where, const ch
     past->reached = b.rebuild.reached;
     if (error == NULL) {
         warn(past->plan.warning);
+        warn(past->plan.time_warning);
         warn(b.rebuild.warning);
     }
     return error;

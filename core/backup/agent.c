@@ -139,7 +139,8 @@ void backup_agent_watch(struct backup_agent *agent)
 {
     struct raft_status status = core_raft_status(agent->config.core);
     bool leads = status.role == RAFT_LEADER;
-    if (leads != agent->lead.leads || (leads && status.term != agent->lead.term) ||
+    bool archives = agent->archiver != NULL && archiver_watch(agent->archiver);
+    if (archives || leads != agent->lead.leads || (leads && status.term != agent->lead.term) ||
         core_lineage(agent->config.core)->id != agent->seen_lineage) {
         backup_agent_turn(agent);
     }
@@ -167,8 +168,16 @@ void backup_agent_stop(struct backup_agent *agent)
     if (agent->run != NULL) {
         run_abort(agent->run, "the member is stopping");
     }
+    if (agent->archiver != NULL) {
+        archiver_stop(agent->archiver);
+    }
     orders_stop(agent);
     agent->config.host->wake_at(agent->config.host, UINT64_MAX);
+}
+
+bool backup_agent_flush(struct backup_agent *agent)
+{
+    return agent->archiver == NULL || archiver_flush(agent->archiver);
 }
 
 void backup_agent_free(struct backup_agent *agent)

@@ -72,11 +72,15 @@ struct backup_agent;
 struct backup_agent *backup_agent_new(const struct backup_agent_config *config);
 /* Aborts the work in progress and starts no more. Jobs that were already posted still return. */
 void backup_agent_stop(struct backup_agent *agent);
+/* Archives the entries that the archive still lacks. Call it after backup_agent_stop, once the core applies nothing more,
+ * and again after each finished job until it returns true. A failure is logged. The host limits the time that it waits
+ * for the jobs. */
+bool backup_agent_flush(struct backup_agent *agent);
 /* No job may be running. Posted jobs that have not returned must be discarded. */
 void backup_agent_free(struct backup_agent *agent);
 
 void backup_agent_turn(struct backup_agent *agent);
-/* After each turn of the core: notices a change of leader or lineage. Cheap. */
+/* After each turn of the core: notices new entries, and a change of leader or lineage. Cheap. */
 void backup_agent_watch(struct backup_agent *agent);
 /* Reports whether the WAL's disk has free space. Only then are WAL segments kept for the archive. */
 void backup_agent_set_room(struct backup_agent *agent, bool has_room);
@@ -137,7 +141,8 @@ int64_t backup_agent_last_slot_s(const struct backup_agent *agent);     /* the l
 /* Finds the member's lineage in a catalog, or NULL. After an upgrade, its parent counts until it has a backup. */
 const struct backup_lineage *backup_agent_lineage_in(const struct backup_catalog *catalog,
                                                      const struct kv_lineage *lineage);
-/* For how long this member has had applied entries that it has not seen in the archive. */
+/* The age of the oldest applied entry that a restore would lack, as far as this member knows. It counts from this
+ * member's start at the earliest. */
 uint64_t backup_agent_archive_lag_ms(const struct backup_agent *agent);
 
 #endif

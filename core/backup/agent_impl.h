@@ -76,6 +76,8 @@ void agent_slot_taken(struct backup_agent *agent, int64_t slot_s);
 
 /* orders.c */
 uint64_t orders_turn(struct backup_agent *agent);
+void orders_announce(struct backup_agent *agent, uint64_t lineage,
+                     uint64_t index); /* the WAL is archived up to index */
 void orders_stop(struct backup_agent *agent);
 
 /* run.c. `now`, unless it is NULL, gets the result. */
@@ -89,12 +91,34 @@ bool run_hangs(const struct backup_run *run);
 void run_abort(struct backup_run *run, const char *why);
 void run_free(struct backup_run *run);
 
-/* describe.c */
-void describe_view(struct backup_manifest *manifest, struct kv *kv, const struct core_view *view, int64_t wall_s);
+/* describe.c. barrier: the time and revision at the start of the last barrier that this member passed. */
+void describe_view(struct backup_manifest *manifest, struct kv *kv, const struct core_view *view,
+                   struct backup_point barrier, int64_t wall_s);
+
+/* moments.c */
+enum { MOMENTS_MAX = 300 }; /* in one segment */
+struct moments {
+    struct backup_moment items[MOMENTS_MAX];
+    size_t count;
+};
+struct moments_range {
+    struct backup_point end; /* of the archive */
+    uint64_t durable_index;  /* of the WAL */
+    int64_t current_s;       /* this member has every write that was committed before that second */
+    int64_t now_s;
+};
+/* Collects the moments after the end of the archive. Returns true if they reach the last applied entry. */
+bool moments_collect(struct moments *out, struct kv *kv, const struct moments_range *range);
 
 /* archiver.c */
 struct archiver *archiver_new(struct backup_agent *agent);
 uint64_t archiver_turn(struct archiver *archiver);
+bool archiver_watch(
+    struct archiver *archiver); /* after a turn of the core; true if it needs a turn earlier than it said */
+void archiver_told(struct archiver *archiver, uint64_t lineage,
+                   uint64_t index); /* by orders_announce on another member */
+void archiver_stop(struct archiver *archiver);
+bool archiver_flush(struct archiver *archiver);
 void archiver_set_room(struct archiver *archiver, bool has_room);
 uint64_t archiver_lag_ms(const struct archiver *archiver);
 void archiver_free(struct archiver *archiver);

@@ -1,16 +1,21 @@
 /* Decides when a member archives its WAL (--backup-log). snapshot/backup/backup_archive.h does the writing.
  *
- * The leader writes one segment for each interval with writes. Every few intervals each member inspects the
- * destination. A follower takes over if the archive lacks entries that the follower had at its previous inspection.
- * That happens if the leader cannot reach the destination, or if each member has its own directory. A gap in the
- * archive is counted, and closed with a full backup.
+ * The leader starts a round when it is elected, after each interval, and when much has been written. A round passes a
+ * read barrier, writes what the archive lacks, and announces the new end to the other members. A follower starts a round
+ * when one of its entries has waited for an interval and a quarter, so the archive stays within two intervals if the
+ * leader cannot write. Every few intervals a round first inspects the destination. A follower then also adds what it had
+ * at its previous inspection, in case each member has its own directory. A gap in the archive is counted, and closed with
+ * a full backup. A member that stops archives what is left, because it cannot know whether another member will.
  *
  * Entries that the archive lacks stay in the member's WAL, up to --backup-log-hold and while the disk has space. */
 #include "core/backup/agent_impl.h"
 
+#include "base/budget.h"
+#include "base/canary.h"
 #include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "core/backup/backlog.h"
 #include "core/wal_repair.h"
 #include "snapshot/backup/backup_archive.h"
 #include <stdio.h>
@@ -18,33 +23,49 @@
 
 #define SECOND_MS 1000
 #define LOOK_INTERVALS 4
-enum { MOMENTS = 300 }; /* the most moments (time, index and revision) in one segment */
+#define SOON_MS 250
+#define BACKLOG_GRAINS 16 /* samples of the backlog in one interval */
+/* Half a WAL segment. Under heavy load, one interval's writes can exceed what the WAL may keep for the archive. */
+#define EARLY_BYTES (WAL_SEGMENT_BYTES / 2)
 
 struct archiver {
     struct backup_agent *agent;
-    uint64_t interval_ms, due_ms, look_due_ms;
-    bool has_room, led;
+    uint64_t interval_ms;
+    uint64_t due_ms, look_due_ms; /* of the leader's next round; of the next inspection */
+    uint64_t paused_until_ms;
+    uint64_t tried_overdue_ms; /* overdue_ms at the last round, if that had passed */
+    uint64_t turn_ms;          /* what the last turn returned */
+    uint64_t led_term;         /* the term of the last round, if this member led it; otherwise 0 */
+    uint64_t round_bytes;      /* wal_written_bytes at the last round */
+    bool has_room;
+    enum { FLUSH_NONE, FLUSH_RUNNING, FLUSH_OVER } flush;
+
+    struct core_request barrier;
+    uint64_t barrier_until_ms;    /* 0 = no round waits for the barrier */
+    int64_t barrier_s, current_s; /* the start of this barrier, and of the last one that passed */
 
     /* The lane owns these while the job runs. */
     struct backup_job job;
     struct backup_archive work;
-    struct backup_moment moments[MOMENTS];
-    size_t count;
+    struct moments moments;
 
     bool job_out;
+    bool has_all;            /* the moments reach the last entry that was applied when the job was posted */
     uint64_t successes;      /* the agent's count of backups when the job was posted */
-    uint64_t had_index;      /* the backend's committed index at the previous inspection */
+    uint64_t had_index;      /* the last archivable entry at the previous inspection */
     enum backup_need needed; /* what that inspection found */
-    uint64_t counted_gap;    /* work.gap_after + 1 of the last gap that was counted */
+    uint64_t needed_since_ms;
+    uint64_t counted_gap; /* work.gap_after + 1 of the last gap that was counted */
 
     struct backup_now backup;
     bool backing_up;
     uint64_t backup_after_ms;
 
-    uint64_t look_index; /* the backend's committed index, copied for the inspection job */
-    uint64_t archived_index;
-    uint64_t unwritten_index;         /* the first entry of the last segment that could not be written */
-    uint64_t lag_index, lag_since_ms; /* lag_index was already applied at lag_since_ms */
+    uint64_t look_index;       /* the last archivable entry, copied for the inspection job */
+    uint64_t archived_index;   /* the end of the archive in this member's destination */
+    uint64_t restorable_index; /* how far a restore gets, in any member's destination */
+    uint64_t unwritten_index;  /* the first entry of the last segment that could not be written */
+    struct backlog backlog;
 };
 
 static struct raft_status raft_of(const struct archiver *a)
@@ -52,19 +73,31 @@ static struct raft_status raft_of(const struct archiver *a)
     return core_raft_status(a->agent->config.core);
 }
 
-static uint64_t stored_index(const struct archiver *a)
+static uint64_t applied_index(const struct archiver *a)
 {
-    return kv_stats(core_kv(a->agent->config.core)).stored_index;
+    return kv_applied_index(core_kv(a->agent->config.core));
+}
+
+/* Entries are archived from the WAL, so the archive does not wait for the backend's commits. */
+static uint64_t archivable_index(const struct archiver *a)
+{
+    uint64_t durable = raft_of(a).durable_index;
+    return durable < applied_index(a) ? durable : applied_index(a);
+}
+
+static bool is_stopping(const struct archiver *a)
+{
+    return atomic_load(&a->agent->stopping);
+}
+
+static uint64_t later(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
 }
 
 static struct archiver *of_job(struct backup_job *job)
 {
     return container_of(job, struct archiver, job);
-}
-
-static void wait_for(struct archiver *a, uint64_t ms)
-{
-    a->due_ms = agent_now_ms(a->agent) + ms;
 }
 
 /* Keeps the entries that are not archived yet in the WAL. While the end of the archive is unknown, that is all. */
@@ -82,46 +115,33 @@ void archiver_set_room(struct archiver *a, bool has_room)
 
 /* --- lag ---------------------------------------------------------------------------------------------------------- */
 
-static void track_lag(struct archiver *a)
+static void note_restorable(struct archiver *a, uint64_t index)
 {
-    if (a->archived_index >= a->lag_index) {
-        a->lag_index = kv_applied_index(core_kv(a->agent->config.core));
-        a->lag_since_ms = agent_now_ms(a->agent);
+    a->restorable_index = later(a->restorable_index, index);
+    backlog_drop(&a->backlog, a->restorable_index);
+}
+
+void archiver_told(struct archiver *a, uint64_t lineage, uint64_t index)
+{
+    uint64_t last_index = raft_of(a).last_index; /* so that a wrong announcement cannot hide later writes */
+    if (lineage == core_lineage(a->agent->config.core)->id) {
+        note_restorable(a, index < last_index ? index : last_index);
     }
 }
 
 uint64_t archiver_lag_ms(const struct archiver *a)
 {
-    return a->archived_index >= a->lag_index ? 0 : agent_now_ms(a->agent) - a->lag_since_ms;
+    uint64_t since_ms = backlog_since_ms(&a->backlog, a->restorable_index);
+    return since_ms == UINT64_MAX ? 0 : agent_now_ms(a->agent) - since_ms;
 }
 
-/* --- moments ------------------------------------------------------------------------------------------------------ */
-
-/* The first recorded moment at or after from_s, or the current state if there is none. */
-static struct backup_moment moment_from(struct kv *kv, int64_t from_s, int64_t now_s)
+/* When a follower stops waiting for the leader to archive its oldest entry. UINT64_MAX if none waits. */
+static uint64_t overdue_ms(const struct archiver *a)
 {
-    struct moment m = {0};
-    int error = kv_moment_at(kv, from_s, &m);
-    bool known =
-        (error == 0 || (error == ERR_ABSENT && m.time_s > from_s)) && m.index != UINT64_MAX && m.time_s <= now_s;
-    return known ? (struct backup_moment){.time_s = m.time_s, .index = m.index, .revision = m.revision}
-                 : (struct backup_moment){.time_s = now_s, .index = kv_applied_index(kv), .revision = kv_revision(kv)};
-}
-
-/* Collects the index and revision for each second since the end of the archive, up to the backend's last commit. */
-static void find_moments(struct archiver *a)
-{
-    struct kv *kv = core_kv(a->agent->config.core);
-    uint64_t stored = stored_index(a);
-    int64_t now_s = agent_wall_s(a->agent), next_s = a->work.time_s + 1;
-    next_s = a->work.time_s == 0 || next_s > now_s ? now_s : next_s;
-    for (a->count = 0; a->count < MOMENTS && next_s <= now_s; a->count++) {
-        a->moments[a->count] = moment_from(kv, next_s, now_s);
-        if (a->moments[a->count].index > stored) {
-            break;
-        }
-        next_s = a->moments[a->count].time_s + 1;
-    }
+    uint64_t since_ms = backlog_since_ms(&a->backlog, later(a->archived_index, a->restorable_index));
+    return since_ms == UINT64_MAX || CANARY(ARCHIVE_KEEPS_TIMER)
+               ? UINT64_MAX
+               : since_ms + a->agent->config.archive_interval_ms * 5 / 4;
 }
 
 /* --- full backups ------------------------------------------------------------------------------------------------- */
@@ -132,7 +152,10 @@ static void backup_ended(struct backup_now *now, const struct backup_manifest *m
     struct archiver *a = container_of(now, struct archiver, backup);
     (void)manifest, (void)started;
     a->backing_up = false;
-    a->backup_after_ms = error != NULL ? agent_now_ms(a->agent) + a->interval_ms : 0;
+    a->backup_after_ms = agent_now_ms(a->agent) + a->interval_ms;
+    if (error == NULL) { /* an inspection ends the lag that the missing backup caused */
+        a->due_ms = a->look_due_ms = 0;
+    }
 }
 
 static void order_backup(struct archiver *a)
@@ -147,14 +170,15 @@ static void order_backup(struct archiver *a)
 static void request_needed_backup(struct archiver *a)
 {
     struct backup_agent *agent = a->agent;
-    a->look_due_ms = 0;
+    a->look_due_ms = a->led_term != 0 ? 0 : a->look_due_ms;
     if (a->work.need == BACKUP_NEED_GAP && a->counted_gap != a->work.gap_after + 1) {
         a->counted_gap = a->work.gap_after + 1;
         agent->stats.gaps++;
         log_warn("the WAL archive has a gap; taking a full backup", log_str("reason", a->work.why),
                  log_uint("after-index", a->work.gap_after));
     }
-    if (agent->stats.successes == a->successes) { /* otherwise the job may not have seen the newest backup */
+    if (agent->stats.successes == a->successes &&
+        !is_stopping(a)) { /* otherwise the job may not have seen the newest backup */
         order_backup(a);
     }
 }
@@ -167,11 +191,16 @@ static int inspect_job(struct backup_job *job)
     return backup_archive_find_end(&a->work, a->look_index);
 }
 
+static uint64_t goal_index(const struct archiver *a)
+{
+    return a->moments.count > 0 ? a->moments.items[a->moments.count - 1].index : 0;
+}
+
 static int write_job(struct backup_job *job)
 {
     struct archiver *a = of_job(job);
-    const uint64_t before = a->work.last.index, goal = a->moments[a->count - 1].index;
-    const int error = backup_archive_write(&a->work, a->moments, a->count);
+    const uint64_t before = a->work.last.index, goal = goal_index(a);
+    const int error = backup_archive_write(&a->work, a->moments.items, a->moments.count);
     /* The WAL is released up to this position, so a failed write must not move it. */
     CHECK(error != 0 ? a->work.last.index == before : a->work.last.index >= before && a->work.last.index <= goal);
     return error;
@@ -191,8 +220,7 @@ static bool finish_job(struct archiver *a)
 {
     struct backup_agent_stats *stats = &a->agent->stats;
     a->job_out = false;
-    wait_for(a, a->interval_ms);
-    if (atomic_load(&a->agent->stopping) || a->work.lineage != core_lineage(a->agent->config.core)->id) {
+    if ((is_stopping(a) && a->flush != FLUSH_RUNNING) || a->work.lineage != core_lineage(a->agent->config.core)->id) {
         return false;
     }
     if (a->job.error != 0) {
@@ -204,6 +232,7 @@ static bool finish_job(struct archiver *a)
         stats->archive_failures++;
         stats->archived_s = 0;
         a->look_due_ms = 0;
+        a->paused_until_ms = agent_now_ms(a->agent) + a->interval_ms;
         return false;
     }
     /* A listing also succeeds on a destination that is full or read-only. */
@@ -218,56 +247,82 @@ static bool finish_job(struct archiver *a)
     return true;
 }
 
+/* After a gap, the archive continues with entries that no restore can reach until there is a new backup. */
+static bool is_restorable(const struct archiver *a)
+{
+    return a->needed == BACKUP_NEED_NONE && a->work.need == BACKUP_NEED_NONE;
+}
+
 static void written(struct backup_job *job);
 
 static void write_segment(struct archiver *a)
 {
-    find_moments(a);
-    if (a->count > 0 && a->moments[a->count - 1].index > a->work.last.index) {
-        CHECK(a->moments[a->count - 1].index <= stored_index(a), "only durable, committed entries are archived");
+    const struct moments_range range = {.end = {a->work.last.index, a->work.revision, a->work.time_s},
+                                        .durable_index = raft_of(a).durable_index,
+                                        .current_s = a->current_s,
+                                        .now_s = agent_wall_s(a->agent)};
+    a->has_all = moments_collect(&a->moments, core_kv(a->agent->config.core), &range);
+    if (goal_index(a) > a->work.last.index) {
+        CHECK(goal_index(a) <= archivable_index(a), "only durable, committed entries are archived");
         a->work.need = BACKUP_NEED_NONE;
         post(a, write_job, written);
-    } else if (a->count == 0) {
-        wait_for(a, SECOND_MS); /* the backend has not committed the entries yet */
+    } else if (!a->has_all) {
+        a->due_ms = earlier(a->due_ms, agent_now_ms(a->agent) + SOON_MS); /* the WAL has not synced the entries yet */
     }
 }
 
 static void written(struct backup_job *job)
 {
     struct archiver *a = of_job(job);
-    if (a->work.damage[0] != '\0') {
+    if (a->work.damage[0] != '\0' && !is_stopping(a)) {
         core_wal_damaged(a->agent->config.core, a->work.damage);
-        a->work.damage[0] = '\0';
     }
-    if (!finish_job(a)) {
-        /* try again after an interval */
-    } else if (a->work.need != BACKUP_NEED_NONE) {
-        request_needed_backup(a);
-    } else if (a->work.last.index < a->moments[a->count - 1].index || a->count == MOMENTS) {
-        write_segment(a);
-    }
+    a->work.damage[0] = '\0';
     a->agent->stats.segments = a->work.written;
     agent_wake(a->agent);
+    if (!finish_job(a)) {
+        return;
+    }
+    if (is_restorable(a)) {
+        note_restorable(a, a->archived_index);
+    }
+    if (is_restorable(a) && !is_stopping(a)) {
+        orders_announce(a->agent, a->work.lineage, a->archived_index);
+    }
+    if (a->work.need != BACKUP_NEED_NONE) {
+        request_needed_backup(a);
+    } else if (a->work.last.index < goal_index(a) || !a->has_all) {
+        write_segment(a);
+    }
+}
+
+/* A listing is not atomic, so two inspections must agree. The leader starts the first backup at once. A follower waits
+ * longer, because the leader has probably ordered the backup already. */
+static bool is_need_certain(const struct archiver *a, enum backup_need need, bool leads)
+{
+    return leads ? need == a->needed || need == BACKUP_NEED_FIRST
+                 : need == a->needed && agent_now_ms(a->agent) >= a->needed_since_ms + LOOK_INTERVALS * a->interval_ms;
 }
 
 static void act_on_inspection(struct archiver *a)
 {
+    const uint64_t now_ms = agent_now_ms(a->agent);
     struct raft_status status = raft_of(a);
     bool leads = status.role == RAFT_LEADER, behind = a->work.last.index < a->had_index;
     /* A leader has every committed entry, so a longer archive suggests a diverged copy. The backup verifies that. */
     enum backup_need need = leads && a->work.last.index > status.last_index ? BACKUP_NEED_DIVERGED : a->work.need;
-    /* A listing is not atomic, so act only if two inspections agree. The leader starts the first backup at once. */
-    bool certain = need == a->needed || (leads && need == BACKUP_NEED_FIRST);
+    bool certain = is_need_certain(a, need, leads);
+    a->needed_since_ms = need == a->needed ? a->needed_since_ms : now_ms;
     a->needed = need;
-    a->had_index = stored_index(a);
-    a->look_due_ms = need != BACKUP_NEED_NONE ? 0 : agent_now_ms(a->agent) + LOOK_INTERVALS * a->interval_ms;
-    if (need != BACKUP_NEED_NONE && certain) {
+    a->had_index = archivable_index(a);
+    a->look_due_ms = need != BACKUP_NEED_NONE && leads ? 0 : now_ms + LOOK_INTERVALS * a->interval_ms;
+    if (is_restorable(a)) {
+        note_restorable(a, a->archived_index);
+    } else if (certain) {
         request_needed_backup(a);
     }
-    if (leads || behind) {
+    if (leads || behind || now_ms >= overdue_ms(a) || a->flush == FLUSH_RUNNING) {
         write_segment(a);
-    } else {
-        wait_for(a, LOOK_INTERVALS * a->interval_ms);
     }
 }
 
@@ -280,7 +335,7 @@ static void inspected(struct backup_job *job)
     agent_wake(a->agent);
 }
 
-/* --- the turn ----------------------------------------------------------------------------------------------------- */
+/* --- rounds ------------------------------------------------------------------------------------------------------- */
 
 static void follow_lineage(struct archiver *a, uint64_t lineage)
 {
@@ -294,41 +349,126 @@ static void follow_lineage(struct archiver *a, uint64_t lineage)
                                       .cluster_id = core_cluster_id(core),
                                       .lineage = lineage,
                                       .written = a->work.written};
-    a->look_due_ms = a->had_index = a->counted_gap = a->archived_index = 0;
+    a->look_due_ms = a->had_index = a->counted_gap = a->archived_index = a->restorable_index = 0;
     a->needed = BACKUP_NEED_NONE;
 }
 
 static void start_job(struct archiver *a)
 {
     uint64_t lineage = core_lineage(a->agent->config.core)->id;
-    bool led = a->led;
     if (lineage != a->work.lineage) {
         follow_lineage(a, lineage);
     }
-    a->led = raft_of(a).role == RAFT_LEADER;
-    if (led && a->led && agent_now_ms(a->agent) < a->look_due_ms) {
+    if (agent_now_ms(a->agent) < a->look_due_ms) {
         write_segment(a);
     } else {
-        a->look_index = stored_index(a);
+        a->look_index = archivable_index(a);
         post(a, inspect_job, inspected);
     }
 }
 
-uint64_t archiver_turn(struct archiver *a)
+static void barrier_passed(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    struct archiver *a = request->owner;
+    (void)response;
+    a->current_s = error == 0 ? a->barrier_s : a->current_s;
+    a->barrier_until_ms = agent_now_ms(a->agent);
+    agent_wake(a->agent);
+}
+
+/* The barrier only lets the segment cover the seconds after its last write, so the round does not wait long for it. */
+static void start_round(struct archiver *a)
+{
+    const uint64_t now_ms = agent_now_ms(a->agent);
+    const struct raft_status status = raft_of(a);
+    const uint64_t led_term = status.role == RAFT_LEADER ? status.term : 0;
+    a->look_due_ms = led_term != 0 && led_term == a->led_term ? a->look_due_ms : 0;
+    a->led_term = led_term;
+    a->due_ms = now_ms + a->interval_ms;
+    a->tried_overdue_ms = now_ms >= overdue_ms(a) ? overdue_ms(a) : 0;
+    a->round_bytes = wal_written_bytes(a->agent->config.wal);
+    a->barrier = (struct core_request){.done = barrier_passed, .owner = a};
+    a->barrier_s = agent_wall_s(a->agent);
+    bool waits = applied_index(a) > a->archived_index && core_barrier(a->agent->config.core, &a->barrier) == 0;
+    a->barrier_until_ms = now_ms + (waits ? earlier(a->interval_ms / 8, SOON_MS) : 0);
+}
+
+static uint64_t next_round_ms(const struct archiver *a)
+{
+    const struct raft_status status = raft_of(a);
+    const bool leads = status.role == RAFT_LEADER && !(CANARY(ARCHIVE_KEEPS_TIMER) && a->led_term == 0);
+    const bool writes = leads || a->agent->sharing == SHARING_NO;
+    const uint64_t overdue = overdue_ms(a);
+    /* A takeover that has archived nothing is repeated after an interval. */
+    const uint64_t takeover_ms = overdue == a->tried_overdue_ms ? a->due_ms : overdue;
+    uint64_t at_ms = !leads ? earlier(a->look_due_ms, takeover_ms) : status.term == a->led_term ? a->due_ms : 0;
+    if (writes && wal_written_bytes(a->agent->config.wal) - a->round_bytes >= EARLY_BYTES) {
+        at_ms = 0;
+    }
+    return later(at_ms, a->paused_until_ms);
+}
+
+/* When the next step is due; UINT64_MAX while it waits for a job or for the core. */
+static uint64_t next_step_ms(const struct archiver *a)
 {
     /* Until the member is ready, its backend may still hold the lineage from before --force-new-cluster. */
-    bool ready = core_ready(a->agent->config.core);
-    track_lag(a);
-    if (ready && a->agent->wants_backup) {
+    if (a->job_out || !core_ready(a->agent->config.core)) {
+        return UINT64_MAX;
+    }
+    return a->barrier_until_ms != 0 ? a->barrier_until_ms : next_round_ms(a);
+}
+
+uint64_t archiver_turn(struct archiver *a)
+{
+    const uint64_t now_ms = agent_now_ms(a->agent);
+    if (core_ready(a->agent->config.core) && a->agent->wants_backup) {
         order_backup(a);
     }
-    if (agent_now_ms(a->agent) >= a->due_ms) {
-        wait_for(a, ready ? a->interval_ms : SECOND_MS / 4);
-        if (ready && !a->job_out) {
-            start_job(a);
-        }
+    if (a->barrier_until_ms == 0 && now_ms >= next_step_ms(a)) {
+        start_round(a);
     }
-    return a->due_ms;
+    if (a->barrier_until_ms != 0 && now_ms >= a->barrier_until_ms) {
+        core_cancel(a->agent->config.core, &a->barrier);
+        a->barrier_until_ms = 0;
+        start_job(a);
+    }
+    a->turn_ms = next_step_ms(a);
+    return a->turn_ms;
+}
+
+bool archiver_watch(struct archiver *a)
+{
+    backlog_add(&a->backlog, applied_index(a), agent_now_ms(a->agent), a->interval_ms / BACKLOG_GRAINS);
+    backlog_drop(&a->backlog, a->restorable_index);
+    return next_step_ms(a) < a->turn_ms;
+}
+
+/* --- startup and shutdown ----------------------------------------------------------------------------------------- */
+
+void archiver_stop(struct archiver *a)
+{
+    core_cancel(a->agent->config.core, &a->barrier);
+}
+
+bool archiver_flush(struct archiver *a)
+{
+    if (a->job_out) {
+        return false;
+    }
+    if (a->flush == FLUSH_NONE && core_ready(a->agent->config.core) && archivable_index(a) > a->archived_index &&
+        !CANARY(STOP_WITHOUT_ARCHIVING)) {
+        a->flush = FLUSH_RUNNING;
+        a->look_due_ms = 0;
+        start_job(a);
+        return false;
+    }
+    if (a->flush == FLUSH_RUNNING && (a->job.error != 0 || !is_restorable(a))) {
+        log_warn("stopping without archiving the last writes",
+                 log_str("reason", a->job.error != 0 ? a->job.reason : "the WAL archive needs a full backup"),
+                 log_str("advice", "keep the data directory, which has them"));
+    }
+    a->flush = FLUSH_OVER;
+    return true;
 }
 
 struct archiver *archiver_new(struct backup_agent *agent)
@@ -336,10 +476,10 @@ struct archiver *archiver_new(struct backup_agent *agent)
     struct archiver *a = mem_zalloc(sizeof *a);
     uint64_t interval_ms = agent->config.archive_interval_ms;
     a->agent = agent;
-    /* A segment omits the writes of the current second, so the interval is a second shorter. */
+    /* A round takes time too, so it starts a second early. */
     a->interval_ms = interval_ms > 2 * SECOND_MS ? interval_ms - SECOND_MS : interval_ms;
+    a->paused_until_ms = agent_now_ms(agent) + SECOND_MS;
     archiver_set_room(a, true);
-    wait_for(a, SECOND_MS);
     return a;
 }
 

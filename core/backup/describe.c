@@ -12,7 +12,10 @@ static void add_moments(struct backup_manifest *manifest, struct kv *kv, const s
     int64_t since_s = kv_time_of(kv, least + 1), step_s = 1 + (manifest->state_s - since_s) / MOMENTS;
     for (int64_t at_s = manifest->state_s - 1; since_s > 0 && at_s >= since_s; at_s -= step_s) {
         struct moment m;
-        if (kv_moment_at(kv, at_s, &m) != 0 || (m.index != UINT64_MAX && m.revision < least) ||
+        if (kv_moment_at(kv, at_s, &m) != 0 || (m.index != UINT64_MAX && m.revision < least)) {
+            break;
+        }
+        if (!m.late &&
             !backup_manifest_add_moment(manifest, at_s, m.revision < view->revision ? m.revision : view->revision)) {
             break;
         }
@@ -32,11 +35,19 @@ static void add_peer_urls(struct backup_manifest *manifest, const struct kv *kv)
     }
 }
 
-void describe_view(struct backup_manifest *manifest, struct kv *kv, const struct core_view *view, int64_t wall_s)
+/* The second of the view's state. It is not the present, because the member may have fallen behind since its barrier. */
+static int64_t taken_s(struct kv *kv, const struct core_view *view, struct backup_point barrier, int64_t wall_s)
+{
+    int64_t written_s = view->revision == barrier.revision ? barrier.time_s : kv_time_of(kv, view->revision);
+    return written_s == 0 || written_s > wall_s ? wall_s : written_s > barrier.time_s ? written_s : barrier.time_s;
+}
+
+void describe_view(struct backup_manifest *manifest, struct kv *kv, const struct core_view *view,
+                   struct backup_point barrier, int64_t wall_s)
 {
     manifest->revision = view->revision;
     manifest->index = view->at.index;
-    manifest->state_s = wall_s + 1;
+    manifest->state_s = taken_s(kv, view, barrier, wall_s) + 1;
     add_moments(manifest, kv, view);
     add_peer_urls(manifest, kv);
 }

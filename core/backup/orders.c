@@ -141,7 +141,12 @@ int backup_agent_serve(struct backup_agent *agent, bool is_order, struct bytes b
     if (said == NULL) {
         return 400;
     }
-    if (is_order) {
+    if (is_order && said->archived_index != 0) {
+        *response = (struct bytes){0};
+        if (agent->archiver != NULL) {
+            archiver_told(agent->archiver, said->archived_lineage, said->archived_index);
+        }
+    } else if (is_order) {
         status = serve_order(agent, said, arena, response);
     } else {
         Kedgepb__BackupGrant grant = KEDGEPB__BACKUP_GRANT__INIT;
@@ -182,9 +187,19 @@ static void order_answered(struct core_peer_call *call)
     agent_wake(agent);
 }
 
-static void send_order(struct backup_agent *agent, const struct backup_order *order)
+static void send_message(struct backup_agent *agent, uint64_t to, const Kedgepb__BackupOrder *message,
+                         void (*done)(struct core_peer_call *call))
 {
     struct sent_order *sent = mem_zalloc(sizeof *sent);
+    sent->agent = agent;
+    sent->term = message->term;
+    sent->call = (struct core_peer_call){.to = to, .path = BACKUP_ORDER_PATH, .done = done, .owner = sent};
+    list_push_back(&agent->orders, &sent->node);
+    call_peer(agent, &sent->call, message, &sent->arena);
+}
+
+static void send_order(struct backup_agent *agent, const struct backup_order *order)
+{
     Kedgepb__BackupOrder message = KEDGEPB__BACKUP_ORDER__INIT;
     message.begin = order->kind == BACKUP_BEGIN;
     message.from = own_id(agent);
@@ -193,12 +208,7 @@ static void send_order(struct backup_agent *agent, const struct backup_order *or
     message.run = order->run;
     message.slot = order->slot_s;
     message.last = order->last_s;
-    sent->agent = agent;
-    sent->term = order->term;
-    sent->call =
-        (struct core_peer_call){.to = order->to, .path = BACKUP_ORDER_PATH, .done = order_answered, .owner = sent};
-    list_push_back(&agent->orders, &sent->node);
-    call_peer(agent, &sent->call, &message, &sent->arena);
+    send_message(agent, order->to, &message, order_answered);
 }
 
 static size_t list_peers(struct backup_agent *agent, struct backup_peer *peers)
@@ -214,6 +224,26 @@ static size_t list_peers(struct backup_agent *agent, struct backup_peer *peers)
                                           .reached = !self && env->active_since_ms(env, members[i].id) != 0};
     }
     return n;
+}
+
+/* A member that misses the announcement inspects the destination instead. */
+static void announced(struct core_peer_call *call)
+{
+    free_order(call->owner);
+}
+
+void orders_announce(struct backup_agent *agent, uint64_t lineage, uint64_t index)
+{
+    struct backup_peer peers[BACKUP_PEERS];
+    Kedgepb__BackupOrder message = KEDGEPB__BACKUP_ORDER__INIT;
+    message.from = own_id(agent);
+    message.archived_lineage = lineage;
+    message.archived_index = index;
+    for (size_t i = list_peers(agent, peers); i-- > 0;) {
+        if (peers[i].reached) {
+            send_message(agent, peers[i].id, &message, announced);
+        }
+    }
 }
 
 static void give_orders(struct backup_agent *agent)

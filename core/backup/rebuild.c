@@ -20,6 +20,7 @@ struct replaying {
     size_t moment;                        /* index of its first moment that has not been passed */
     int backend_error;
     bool other_history;
+    struct backup_moment undated; /* the moment at `until`, if it is late; otherwise zero */
 };
 
 static void take_content(struct backup_chain *chain, const struct backup_content *content)
@@ -29,8 +30,11 @@ static void take_content(struct backup_chain *chain, const struct backup_content
     r->content = content;
     r->moment = 0;
     for (size_t i = 0; i < content->count && aim_s != 0; i++) {
-        if (content->moments[i].time_s >= aim_s && content->moments[i].index < r->until) {
-            r->until = content->moments[i].index;
+        const struct backup_moment *moment = &content->moments[i];
+        if (moment->time_s >= aim_s && moment->index < r->until) {
+            bool late = i + 1 < content->count && memcmp(moment, moment + 1, sizeof *moment) == 0;
+            r->until = moment->index;
+            r->undated = late ? *moment : (struct backup_moment){0};
         }
     }
 }
@@ -104,6 +108,13 @@ static const char *apply_segments(struct replaying *r, struct arena *arena)
         if (plan->aim.revision != 0 && replay_revision(r->replay) >= plan->aim.revision) {
             break;
         }
+    }
+    if (r->undated.time_s != 0) {
+        return arena_printf(arena,
+                            "the state at %s is unknown: the member that archived the writes near revision %" PRId64
+                            " did not know their times. Use --revision, or a time after %s",
+                            backup_time_text(arena, plan->aim.time_s), r->undated.revision,
+                            backup_time_text(arena, r->undated.time_s));
     }
     return NULL;
 }

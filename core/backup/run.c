@@ -59,6 +59,7 @@ struct backup_run {
     atomic_bool cancel;
 
     struct core_request barrier;
+    struct backup_point at_barrier; /* the time and revision when it started */
     struct snapshot_stream feed;
     bool feeding, closing; /* the snapshot stream is open; its close was requested */
     bool writable;         /* the writer is ready for the first chunk */
@@ -358,7 +359,8 @@ static void feed_opened(struct snapshot_stream *feed)
 {
     struct backup_run *run = of_feed(feed);
     CHECK(feed->view->at.index >= run->applied_index, "the backup lacks entries from before its barrier");
-    describe_view(&run->writer.manifest, core_kv(run->agent->config.core), feed->view, agent_wall_s(run->agent));
+    describe_view(&run->writer.manifest, core_kv(run->agent->config.core), feed->view, run->at_barrier,
+                  agent_wall_s(run->agent));
     post(run, begin_job, written);
 }
 
@@ -447,6 +449,8 @@ static void barrier_passed(struct core_request *request, int error, ProtobufCMes
 static void start_barrier(struct backup_run *run)
 {
     run->phase = PHASE_BARRIER;
+    run->at_barrier.time_s = agent_wall_s(run->agent);
+    run->at_barrier.revision = kv_revision(core_kv(run->agent->config.core));
     run->barrier = (struct core_request){.done = barrier_passed, .owner = run};
     int error = core_barrier(run->agent->config.core, &run->barrier);
     if (error != 0) {

@@ -5,8 +5,8 @@
 
 #define OLD_BACKUP_S 100000        /* a day plus a margin; an older backup gets a note */
 #define STALE_BACKUP_S (2 * DAY_S) /* a backup problem is critical from this age of the last good backup */
-#define ARCHIVE_MARGIN_MS 60000
-#define ARCHIVE_INTERVALS 3
+#define ARCHIVE_INTERVALS 2        /* followers take over before that (core/backup/archiver.c) */
+#define ARCHIVE_LEAST_LAG_MS 10000
 
 #define SEE_STATUS "kedgectl backup status -w table shows the details"
 
@@ -48,8 +48,8 @@ static void merge_member(const struct cluster_view *view, struct member_view *me
     if (*backups->archive_error != '\0' && is_archiving(view, member)) {
         all->archiver = member;
     }
-    /* Followers learn late what is archived, and a member without a leader sees no new entries. */
-    if (backups->archive_enabled && member->vitals->leader != 0 &&
+    /* A follower may lack the newest entries, and a member without a leader sees none. */
+    if (is_archiving(view, member) && member->vitals->leader != 0 &&
         (all->least_lag == NULL || backups->archive_lag_ms < all->least_lag->archive_lag_ms)) {
         all->least_lag = backups;
     }
@@ -118,7 +118,8 @@ static void check_archive(struct report *report, const struct merged_backups *al
                        view_printf(view, "The WAL archive is failing on %s: %s.", all->archiver->name,
                                    view_escape(view, all->archiver->vitals->backups->archive_error)),
                        SEE_STATUS "; archiving resumes when the cause is fixed");
-    } else if (lag != NULL && lag->archive_lag_ms > ARCHIVE_MARGIN_MS + ARCHIVE_INTERVALS * lag->archive_interval_ms) {
+    } else if (lag != NULL && lag->archive_lag_ms > ARCHIVE_LEAST_LAG_MS &&
+               lag->archive_lag_ms > ARCHIVE_INTERVALS * lag->archive_interval_ms) {
         report_finding(report, FINDING_ARCHIVE_LAGGING, view_select(view, NULL),
                        view_printf(view, "The WAL archive is %s behind: a restore would lose the writes of that time.",
                                    view_duration(view, (int64_t)(lag->archive_lag_ms / 1000))),

@@ -1,11 +1,14 @@
 /* Runs the backup agent inside the server: its timer, its peer endpoints and its metrics. */
 #include "server/backup/backup.h"
 
+#include "base/log.h"
 #include "base/os/clock.h"
 #include "base/text/size.h"
 #include <sys/statvfs.h>
 
 #define BYTES_PER_SECOND ((uint64_t)128 << 20)
+#define FLUSH_NS UINT64_C(5000000000)
+#define FLUSH_POLL_NS 1000000
 #define FREE_PERCENT 20 /* below this share of free space on its disk, the WAL is not kept for the archive */
 
 static struct backup *of_host(struct backup_host *host)
@@ -120,7 +123,7 @@ static void print_archive_metrics(const struct backup *backup, struct buffer *ou
     metrics_gauge(out, "kedge_backup_log_revision", "Revision up to which the WAL is archived.",
                   (double)stats->archived_revision);
     metrics_gauge(out, "kedge_backup_log_lag_seconds",
-                  "Time for which this member has had entries that are not known to be archived.",
+                  "Age of the oldest entry that this member does not know to be restorable.",
                   (double)backup_agent_archive_lag_ms(backup->agent) / 1000);
     metrics_gauge(out, "kedge_backup_log_interval_seconds", "The value of --backup-log.",
                   (double)backup->settings.archive_interval_ms / 1000);
@@ -231,11 +234,28 @@ void backup_abort(struct backup *backup)
     backup->room_timer.fire = NULL;
 }
 
+/* The member has left the cluster by now, so a slow destination delays only the exit. */
+static void flush_archive(struct backup *backup)
+{
+    const uint64_t until_ns = clock_monotonic_ns() + FLUSH_NS;
+    while (!backup_agent_flush(backup->agent)) {
+        if (clock_monotonic_ns() >= until_ns) {
+            log_warn("stopping without archiving the last writes",
+                     log_str("reason", "the backup destination is too slow or does not respond"),
+                     log_str("advice", "keep the data directory, which has them"));
+            return;
+        }
+        clock_rest_ns(FLUSH_POLL_NS);
+        backup_thread_deliver(&backup->threads[BACKUP_LANE_ARCHIVE]);
+    }
+}
+
 void backup_stop(struct backup *backup)
 {
     struct backup_target **targets = backup->settings.targets;
     bool all_stopped = true;
     loop_hook_remove(backup->member->loop, &backup->hook);
+    flush_archive(backup);
     for (size_t lane = 0; lane < BACKUP_LANES && targets[lane] != NULL; lane++) {
         atomic_store(&targets[lane]->stop, true);
     }

@@ -21,6 +21,8 @@ struct backup_thread {
 
 void backup_thread_start(struct backup_thread *thread, struct loop *loop);
 void backup_thread_post(struct backup_thread *thread, struct backup_job *job);
+void backup_thread_deliver(
+    struct backup_thread *thread); /* calls `done` of the finished jobs, as the event loop does */
 /* Returns false if the thread hangs. It is then abandoned until the process exits. */
 bool backup_thread_stop(struct backup_thread *thread);
 
@@ -45,7 +47,7 @@ struct backup {
 void backup_start(struct backup *backup, struct member *member, struct services *services);
 /* Aborts the current backup and starts no more. The event loop continues. */
 void backup_abort(struct backup *backup);
-/* Call after the event loop has stopped. */
+/* Call after the event loop has stopped. Archives the last writes, and waits a few seconds for that at most. */
 void backup_stop(struct backup *backup);
 
 /* For struct pages: handles another member's request on the peer port. owner is the struct backup. */

@@ -89,7 +89,8 @@ static int list_job(struct backup_job *job)
     if (error != 0) {
         summary->error = printable(&summary->arena, job->store->reason);
     } else if (summary->had_backup && !has_any_backup(&catalog)) {
-        summary->error = "the backups that were stored there are gone";
+        summary->error =
+            "it shows none of the earlier backups; check that it is mounted, and that nothing deleted them";
     } else if (lineage != NULL) {
         summarize_backups(summary, lineage);
         summarize_spans(summary, lineage);

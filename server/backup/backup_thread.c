@@ -24,9 +24,8 @@ static void *run(void *arg)
     return NULL;
 }
 
-static bool deliver(struct loop_hook *hook)
+void backup_thread_deliver(struct backup_thread *thread)
 {
-    struct backup_thread *thread = container_of(hook, struct backup_thread, hook);
     struct list jobs;
     list_init(&jobs);
     mailbox_take(&thread->finished, &jobs);
@@ -36,6 +35,11 @@ static bool deliver(struct loop_hook *hook)
         thread->waiting--;
         job->done(job);
     }
+}
+
+static bool deliver(struct loop_hook *hook)
+{
+    backup_thread_deliver(container_of(hook, struct backup_thread, hook));
     return false;
 }
 

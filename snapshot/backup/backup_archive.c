@@ -124,7 +124,7 @@ static struct backup_moment *with_start(const struct backup_archive *a, const st
                                         size_t *count)
 {
     struct backup_moment *all = mem_alloc((*count + 1) * sizeof *all);
-    size_t added = a->time_s != 0 && a->time_s < moments[0].time_s && a->last.index < moments[0].index;
+    size_t added = a->time_s != 0 && a->time_s <= moments[0].time_s && a->last.index < moments[0].index;
     all[0] = (struct backup_moment){.time_s = a->time_s, .revision = a->revision, .index = a->last.index};
     memcpy(all + added, moments, *count * sizeof *all);
     *count += added;

@@ -13,6 +13,26 @@ const char *backup_time_text(struct arena *arena, int64_t time_s)
     return arena_printf(arena, "%s", text);
 }
 
+const char *backup_time_warning(struct arena *arena, int64_t aim_s, int64_t complete_s)
+{
+    return complete_s >= aim_s ? NULL
+                               : arena_printf(arena,
+                                              "the backups do not record the exact state at %s, so writes since %s may "
+                                              "be missing. To select a state exactly, use --revision",
+                                              backup_time_text(arena, aim_s), backup_time_text(arena, complete_s));
+}
+
+int64_t backup_cut_complete_s(const struct backup_manifest *backup, int64_t aim_s)
+{
+    int64_t at_s;
+    int64_t revision = backup_manifest_revision_at(backup, aim_s, &at_s);
+    /* A backup is taken during the second before state_s. */
+    at_s = at_s < backup->state_s ? at_s : backup->state_s - 1;
+    int64_t next_write_s =
+        revision < backup->revision ? backup_manifest_time_of(backup, revision + 1) : backup->state_s - 1;
+    return next_write_s > at_s ? next_write_s : at_s;
+}
+
 /* --- what can be restored ----------------------------------------------------------------------------------------- */
 
 struct backup_reach backup_reach(const struct backup_lineage *lineage, const struct backup_manifest *backup,
@@ -187,6 +207,16 @@ static const char *check_clocks(const struct planning *p)
                         c.before.revision);
 }
 
+/* A backup is taken during the second before state_s, so only later files can show that it has all of that second. */
+static int64_t complete_s(const struct planning *p, const struct backup_plan *plan, struct backup_reach reach)
+{
+    bool continued = reach.end.time_s > plan->time_s;
+    for (size_t i = 0; i < reach.count; i++) {
+        continued |= plan->segments[i]->time_s >= p->aim.time_s;
+    }
+    return continued ? reach.end.time_s : plan->time_s - 1;
+}
+
 static bool plan_replay(const struct planning *p, struct backup_plan *out)
 {
     for (size_t i = 0; i < p->lineage->backup_count; i++) {
@@ -201,6 +231,7 @@ static bool plan_replay(const struct planning *p, struct backup_plan *out)
             out->backup = backup;
             out->segment_count = exact ? 0 : reach.count;
             out->time_s = backup_manifest_state_s(backup);
+            out->time_warning = backup_time_warning(p->arena, p->aim.time_s, complete_s(p, out, reach));
             return true;
         }
     }
@@ -220,6 +251,9 @@ static bool plan_cut(const struct planning *p, struct backup_plan *out)
         out->cut_revision =
             p->aim.time_s != 0 ? backup_manifest_revision_at(backup, p->aim.time_s, &out->time_s) : p->aim.revision;
         if (out->cut_revision != 0) {
+            out->time_warning = p->aim.time_s == 0 ? NULL
+                                                   : backup_time_warning(p->arena, p->aim.time_s,
+                                                                         backup_cut_complete_s(backup, p->aim.time_s));
             return true;
         }
     }

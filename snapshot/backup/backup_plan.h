@@ -52,7 +52,8 @@ struct backup_plan {
     /* The requested lineage forked at this revision, so the result must not be later. 0 = no limit. */
     int64_t last_revision;
     bool allow_incomplete;
-    const char *warning; /* what the result lacks, or may lack; NULL = nothing */
+    const char *warning;      /* what the result lacks, or may lack; NULL = nothing */
+    const char *time_warning; /* the result may be older than the requested time; NULL = it is not */
 };
 
 /* backup (may be NULL): the one to start from. allow_incomplete: the latest state may end at a gap.
@@ -60,6 +61,11 @@ struct backup_plan {
 const char *backup_plan_make(struct arena *arena, const struct backup_lineage *lineage,
                              const struct backup_manifest *backup, struct backup_restore_goal aim,
                              bool allow_incomplete, struct backup_plan *out);
+
+/* The warning for a restore to aim_s that has all writes only up to complete_s. NULL if complete_s is not earlier. */
+const char *backup_time_warning(struct arena *arena, int64_t aim_s, int64_t complete_s);
+/* The time up to which a backup, cut at aim_s (backup_manifest_revision_at), has all writes. */
+int64_t backup_cut_complete_s(const struct backup_manifest *backup, int64_t aim_s);
 
 const char *backup_time_text(struct arena *arena, int64_t time_s); /* "2026-11-23T03:14:05Z" */
 

@@ -35,7 +35,9 @@ struct backup_segment {
     bool plain, sealed; /* uncompressed; encrypted */
 };
 
-/* The revision and Raft index that had been reached at a given time. */
+/* The revision and Raft index that had been reached at the start of a second. A segment's last moment may instead repeat
+ * the time of the one before it: it then marks the end of the entries, within that second. A moment that is listed twice
+ * is late (kv/usage/timeline.h): the times between the previous moment and this one cannot be restored. */
 struct backup_moment {
     int64_t time_s, revision;
     uint64_t index;

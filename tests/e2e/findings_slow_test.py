@@ -72,7 +72,7 @@ def test_a_backup_directory_that_was_emptied(directory, stack):
     wait_for("a backup", lambda: programs.kedgectl("backup", "now", endpoints=member.endpoint).status == 0)
     shutil.rmtree(destination)
     os.mkdir(destination)
-    wait_for("it is noticed", lambda: "are gone" in vitals(member)["backups"].get("destination_error", ""))
+    wait_for("it is noticed", lambda: "is mounted" in vitals(member)["backups"].get("destination_error", ""))
 
 
 def test_a_refused_certificate_with_a_quorum(directory, stack):
