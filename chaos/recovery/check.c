@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SPAN_SAMPLES = 60, STALE_MS = 2000 };
+enum { SPAN_SAMPLES = 60 };
 
 /* --- files -------------------------------------------------------------------------------------------------------- */
 
@@ -86,11 +86,12 @@ void check_contact(struct node *from, struct node *to)
 
 void check_written(struct world *w, const struct object *o)
 {
-    const struct node *n = w->bucket.caller;
+    struct node *n = w->bucket.caller;
     if (!is_manifest(o) && !is_segment(o)) {
         return;
     }
     world_count(w, is_segment(o) ? RECOVERY_SEGMENTS : RECOVERY_BACKUPS);
+    point_file_written(n, o);
     if (state_of(o) == NULL) {
         world_fail(w, "%s names a revision that its cluster never had", o->key);
     } else if (is_manifest(o) && w->bucket.lane == BACKUP_LANE_WRITE && revision_of(o) < n->ordered_revision) {
@@ -215,20 +216,6 @@ static void check_revision(struct world *w, const struct restore *r)
     }
 }
 
-/* A known limit, which is only counted: a member that lagged dates writes by when it applied them. */
-static void check_time(struct world *w, const struct restore *r, const struct state *state)
-{
-    uint64_t aim_ms = (uint64_t)(r->request.aim.time_s * 1000 - HOST_EPOCH_MS);
-    if (r->state >= r->source->inherited && state->time_ms > aim_ms) {
-        world_fail(w, "a restore to a time gave revision %" PRId64 ", which was written later", state->revision);
-    }
-    if (r->state + 1 >= r->source->inherited && state != history_last(r->source) &&
-        state[1].time_ms + STALE_MS < aim_ms) {
-        world_count(w, RECOVERY_STALE);
-        world_note(w, "it lacks a write from %" PRIu64 " ms before that time", aim_ms - state[1].time_ms);
-    }
-}
-
 /* A known limit: an ancestor shared the restored lineage with a copy of its data directory, and the files are the copy's. */
 static bool is_from_ancestors_copy(const struct restore *r, const struct incarnation *i)
 {
@@ -279,7 +266,9 @@ void check_restore(struct world *w, struct restore *r)
     } else if (backup_restore_goal_is_latest(aim) && !(r->request.allow_incomplete && r->warned)) {
         check_latest(w, r);
     } else if (aim.time_s != 0 && !w->clocks_broken) {
-        check_time(w, r, state);
+        world_count(w, r->warned_of_time ? RECOVERY_INEXACT : RECOVERY_TIMED);
+        point_check_time(w, "a restore", r->source, r->state, aim.time_s,
+                         !r->warned_of_time && !r->source->shares_lineage);
     }
 }
 

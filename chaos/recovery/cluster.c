@@ -2,6 +2,7 @@
 #include "chaos/recovery/world_impl.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 void cluster_reset(struct cluster *c)
@@ -13,7 +14,10 @@ void cluster_reset(struct cluster *c)
     c->network = (struct network){.now_ms = &w->now_ms,
                                   .random = &w->random,
                                   .hooks = &node_hooks,
-                                  .settings = {.heartbeat_ms = 200, .restart_ms = 1000, .short_wal = w->short_wal},
+                                  .settings = {.heartbeat_ms = 200,
+                                               .restart_ms = 1000,
+                                               .short_wal = w->short_wal,
+                                               .defers_commits = w->defers_commits},
                                   .verbose = w->verbose};
     network_init(&c->network);
     for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
@@ -117,7 +121,11 @@ void cluster_write(struct cluster *c)
     } else {
         internal.put = &put;
     }
+    char sent[24]; /* the user's name takes the true time to the oracle */
+    snprintf(sent, sizeof sent, "%" PRIu64, w->now_ms);
+    machine_turn(&n->machine); /* a simulated core has no clock between its turns */
     struct core_request *request = new_request(n);
+    request->who.name = sent;
     started(request, core_propose(n->machine.core, request, &internal));
 }
 
@@ -157,6 +165,17 @@ void cluster_add_member(struct cluster *c)
             started(request, core_member_add(leader->machine.core, request, urls, 1, false, &id));
             return;
         }
+    }
+}
+
+void cluster_move_leader(struct node *to)
+{
+    struct node *leader = cluster_leader(to->cluster);
+    if (leader != NULL && leader != to) {
+        struct core_request *request = new_request(leader);
+        world_count(to->world, RECOVERY_TRANSFERS);
+        world_note(to->world, "leadership moves to m%u", to->machine.slot);
+        started(request, core_transfer(leader->machine.core, request, to->machine.id));
     }
 }
 
@@ -201,6 +220,7 @@ static void tick(struct cluster *c)
     }
     for (unsigned i = 0; i < NODES; i++) {
         node_tick(&c->nodes[i]);
+        point_check_age(&c->nodes[i]);
     }
     struct node *leader = cluster_leader(c);
     if (leader != NULL) {

@@ -52,10 +52,18 @@ static void break_file(struct world *w)
     }
 }
 
+static void stop_cleanly(struct node *n)
+{
+    if (n->machine.core != NULL) {
+        n->machine.start_ms = strike_for(n, RECOVERY_STOPS, 15000);
+        point_stop_cleanly(n);
+    }
+}
+
 static void strike_member(struct node *n)
 {
     struct world *w = n->world;
-    switch (world_between(w, 0, 6)) {
+    switch (world_between(w, 0, 8)) {
     case 0:
         n->machine.start_ms = strike_for(n, RECOVERY_CRASHES, 15000);
         machine_kill(&n->machine);
@@ -72,6 +80,12 @@ static void strike_member(struct node *n)
         break;
     case 5:
         n->offline_until_ms = w->now_ms + world_between(w, 1000, 20000);
+        break;
+    case 6:
+        stop_cleanly(n);
+        break;
+    case 7:
+        cluster_move_leader(n);
         break;
     default:
         w->bucket.failure_percent = world_one_in(w, 2) ? 0 : (unsigned)world_between(w, 1, 10);
@@ -104,6 +118,7 @@ void faults_strike(struct world *w)
     if (n == NULL) {
         return;
     }
+    point_try_undelete(n);
     if (w->breaks_clocks && world_one_in(w, 6)) {
         break_clock(n);
     } else if (w->breaks_files && w->bucket.count > 0 && world_one_in(w, 6)) {

@@ -40,6 +40,10 @@ struct incarnation *history_fork(struct oracle *h, enum birth birth, struct inca
     }
     struct incarnation *i = history_begin(h, birth, parent, count);
     i->applied = index;
+    if (birth == BIRTH_COPY) {
+        i->shares_lineage = true;
+        parent->shares_lineage = true;
+    }
     return i;
 }
 
@@ -89,14 +93,15 @@ static bool change(struct state *s, const Etcdserverpb__InternalRaftRequest *req
 void history_apply(struct incarnation *i, const struct raft_entry *entry, uint64_t now_ms)
 {
     struct arena arena = {0};
-    struct state next = {history_last(i)->revision + 1, history_last(i)->content, entry->index, now_ms};
+    struct state next = {history_last(i)->revision + 1, history_last(i)->content, entry->index, now_ms, 0};
     CHECK(entry->index == i->applied + 1);
     i->applied = entry->index;
     if (entry->type != RAFT_ENTRY_CONF_CHANGE && shared_bytes(entry->data).len > 0) {
-        const void *request =
-            pb_unpack(&etcdserverpb__internal_raft_request__descriptor, shared_bytes(entry->data), &arena, NULL);
+        const Etcdserverpb__InternalRaftRequest *request = (const void *)pb_unpack(
+            &etcdserverpb__internal_raft_request__descriptor, shared_bytes(entry->data), &arena, NULL);
         CHECK(request != NULL);
         if (change(&next, request)) {
+            next.sent_ms = strtoull(request->header->username, NULL, 10);
             add_state(i, next);
         }
     }
@@ -105,7 +110,7 @@ void history_apply(struct incarnation *i, const struct raft_entry *entry, uint64
 
 void history_bump(struct incarnation *i, int64_t revision, uint64_t now_ms)
 {
-    add_state(i, (struct state){revision, history_last(i)->content, 0, now_ms});
+    add_state(i, (struct state){revision, history_last(i)->content, 0, now_ms, now_ms});
 }
 
 void history_note_lineage(struct incarnation *i, uint64_t lineage)

@@ -6,7 +6,7 @@
 #include "kv/backend/backend.h"
 #include "raft/types.h"
 
-enum { HISTORY_KEYS = 12, HISTORY_LINEAGES = 32 };
+enum { HISTORY_KEYS = 12, HISTORY_LINEAGES = 32, HISTORY_PREFIXES = 3 };
 
 /* Key i is the letter 'a' + i. Zeroed = it does not exist. */
 struct content {
@@ -20,6 +20,13 @@ struct state {
     struct content content;
     uint64_t index;   /* of the entry that made it; 0 = it came with a restore */
     uint64_t time_ms; /* when a member first applied that entry */
+    uint64_t sent_ms; /* when its client sent it */
+};
+
+/* What an incarnation has written to one prefix of the bucket. */
+struct archive_end {
+    uint64_t index;
+    bool has_backup;
 };
 
 enum birth { BIRTH_BOOTSTRAP, BIRTH_RESTORE, BIRTH_FORCE_NEW, BIRTH_COPY };
@@ -34,6 +41,9 @@ struct incarnation {
     int64_t acknowledged;
     uint64_t lineages[HISTORY_LINEAGES]; /* that its members have had while they served */
     size_t lineage_count;
+
+    struct archive_end archives[HISTORY_PREFIXES];
+    bool shares_lineage; /* with a copy of its data directories, or with their original */
 
     uint64_t cluster_id;
     bool is_drill, lost_members;

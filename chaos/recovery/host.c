@@ -8,7 +8,9 @@ static struct node *of_host(struct backup_host *host)
 
 static void delay(struct world *w, struct lane *lane)
 {
-    lane->due_ms = w->now_ms + world_between(w, 0, world_one_in(w, 40) ? 3000 : 60);
+    bool slow = world_one_in(w, 40);
+    lane->due_ms = w->now_ms + world_between(w, 0, slow ? 3000 : 60);
+    lane->slow_until_ms = slow ? lane->due_ms + TICK_MS : 0;
 }
 
 static void post(struct backup_host *host, enum backup_lane number, struct backup_job *job)
@@ -89,6 +91,16 @@ static void step_lane(struct node *n, enum backup_lane number)
         list_remove(&job->node);
         job->done(job);
         n->machine.dirty = true;
+    }
+}
+
+void host_flush(struct node *n)
+{
+    backup_agent_stop(n->agent);
+    while (!n->doomed && !backup_agent_flush(n->agent)) {
+        if (!list_empty(&n->lanes[BACKUP_LANE_ARCHIVE].jobs)) {
+            step_lane(n, BACKUP_LANE_ARCHIVE);
+        }
     }
 }
 

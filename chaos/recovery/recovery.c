@@ -16,6 +16,7 @@ static void choose_settings(struct world *w)
     b->archive_hold_bytes = world_one_in(w, 3) ? 1024 : 1 << 20;
     w->per_member = world_one_in(w, 5);
     w->short_wal = world_one_in(w, 2);
+    w->defers_commits = world_one_in(w, 2);
     w->breaks_files = world_one_in(w, 3);
     w->breaks_clocks = world_one_in(w, 3);
     world_note(w, "a backup every %d s, keep %u, WAL every %d ms; per member %d, short WAL %d",

@@ -6,6 +6,7 @@
  *   faults.c     what goes wrong meanwhile
  *   history.c    the oracle: the states that each incarnation of the cluster really had
  *   check.c      what must hold
+ *   point.c      what must hold for the recovery point and the times of writes
  *
  * The same seed gives the same run. */
 #ifndef CHAOS_RECOVERY_RECOVERY_H
@@ -24,7 +25,9 @@
     X(REFUSED, NULL, "refused")                                                                                        \
     X(REQUIRED, NULL, "had to succeed")                                                                                \
     X(REPLAYED, NULL, "replayed WAL segments")                                                                         \
-    X(STALE, NULL, "to a time lacked earlier writes")                                                                  \
+    X(TIMED, NULL, "to a time were exact")                                                                             \
+    X(INEXACT, NULL, "to a time warned of missing writes")                                                             \
+    X(UNDELETES, NULL, "times looked up for an undelete")                                                              \
     X(SECONDS_PLANNED, NULL, "seconds of spans planned")                                                               \
     X(WRITES, "work", "writes acknowledged")                                                                           \
     X(BACKUPS, NULL, "backups")                                                                                        \
@@ -35,6 +38,8 @@
     X(RAFT_SNAPSHOTS, NULL, "Raft snapshots installed")                                                                \
     X(CRASHES, "faults", "crashes")                                                                                    \
     X(CRASHES_IN_JOBS, NULL, "of them between two S3 requests")                                                        \
+    X(STOPS, NULL, "clean stops")                                                                                      \
+    X(TRANSFERS, NULL, "leadership transfers")                                                                         \
     X(LOST_VOLUMES, NULL, "lost volumes")                                                                              \
     X(LAGS, NULL, "lagging members")                                                                                   \
     X(PARTITIONS, NULL, "partitions")                                                                                  \

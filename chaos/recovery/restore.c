@@ -74,6 +74,7 @@ static const char *follow_plan(struct world *w, struct restore *r, struct backup
     error = error != NULL || plan->segment_count > 0 ? error : make_volume(r, config, arena);
     r->reached = rebuild.reached;
     r->warned = plan->warning != NULL || rebuild.warning != NULL;
+    r->warned_of_time = plan->time_warning != NULL;
     r->pinned = plan->cut_revision != 0 ? (struct backup_restore_goal){.revision = plan->cut_revision}
                                         : (struct backup_restore_goal){.index = r->reached.index};
     r->writer = backup->writer;
@@ -133,11 +134,12 @@ void restore_choose_request(struct world *w, struct restore *r)
         i = i->older;
     }
     const struct state *state = &i->states[world_between(w, world_one_in(w, 2) ? i->count / 2 : 0, i->count - 1)];
-    uint64_t kind = world_between(w, 0, 3);
+    uint64_t kind = world_between(w, 0, 4);
     r->prefix = w->per_member ? (unsigned)world_between(w, 0, NODES - 1) : 0;
     r->request = (struct backup_request){.allow_incomplete = world_one_in(w, 5)};
     r->request.aim.revision = kind == 0 ? state->revision : 0;
-    r->request.aim.time_s = kind == 1 ? (HOST_EPOCH_MS + (int64_t)state->time_ms) / 1000 + 1 : 0;
+    r->request.aim.time_s =
+        kind == 1 || kind == 2 ? (HOST_EPOCH_MS + (int64_t)(state->time_ms + world_between(w, 1000, 3000))) / 1000 : 0;
     if (i->lineage_count > 0 && world_one_in(w, 2)) {
         r->request.lineage = i->lineages[i->lineage_count - 1];
     }

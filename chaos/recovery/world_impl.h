@@ -14,7 +14,7 @@ enum { TICK_MS = 20, NODES = 3, CLUSTERS = 2, KEY_BYTES = 256 };
 
 struct lane {
     struct list jobs;
-    uint64_t due_ms;
+    uint64_t due_ms, slow_until_ms;
     bool ran; /* the first job has run, and its result is on the way back */
 };
 
@@ -35,6 +35,8 @@ struct node {
     bool backup_asked, verifying;
     bool backing_up;
     int64_t ordered_revision; /* the last that was acknowledged before its current backup was ordered */
+    uint64_t able_since_ms;   /* since then it has had writes to archive, and could have */
+    uint64_t gaps, gap_index; /* the gaps that its agent has reported, and its applied index at the last one */
 
     /* faults */
     uint64_t lags_until_ms, offline_until_ms;
@@ -90,7 +92,7 @@ struct world {
 
     /* settings, from the seed */
     struct backup_agent_config backups;
-    bool per_member, short_wal, breaks_files, breaks_clocks;
+    bool per_member, short_wal, defers_commits, breaks_files, breaks_clocks;
 
     bool files_broken, clocks_broken; /* at some time */
 };
@@ -131,6 +133,7 @@ void node_tick(struct node *n);
 /* host.c: the backup agent's surroundings */
 void host_start(struct node *n);
 void host_tick(struct node *n);
+void host_flush(struct node *n); /* as in a clean stop */
 void host_free(struct node *n);
 void host_backup_now(struct node *n);
 void host_verify(struct node *n);
@@ -152,6 +155,7 @@ struct node *cluster_any(struct cluster *c);    /* one that is up; may be NULL *
 void cluster_write(struct cluster *c);
 void cluster_replace_member(struct cluster *c);
 void cluster_add_member(struct cluster *c);
+void cluster_move_leader(struct node *to);
 void world_advance(struct world *w, uint64_t ms);
 
 /* faults.c */
@@ -170,7 +174,7 @@ struct restore {
 
     /* out */
     char error[400]; /* "" = it has succeeded */
-    bool warned;
+    bool warned, warned_of_time;
     struct volume volume; /* the caller's */
     struct snapshot_restore_result result;
     uint64_t lineage;
@@ -195,6 +199,15 @@ void check_restore(struct world *w, struct restore *r);
 void check_spans(struct world *w, unsigned prefix);
 /* True if the prefix holds nothing but this incarnation and the ancestors that it has plainly replaced. */
 bool check_is_unambiguous(struct world *w, unsigned prefix, const struct incarnation *incarnation);
+
+/* point.c */
+void point_file_written(struct node *n, const struct object *object);
+void point_check_age(struct node *n);
+void point_stop_cleanly(struct node *n);
+/* `what` gave i->states[state] for this time. complete: it did not warn that writes may be missing. */
+void point_check_time(struct world *w, const char *what, const struct incarnation *i, size_t state, int64_t time_s,
+                      bool complete);
+void point_try_undelete(struct node *n);
 
 /* scenario.c */
 void scenario_run(struct world *w);

@@ -199,8 +199,10 @@ static void put_proposed_at(struct kv_fixture *bed, int64_t proposed_s)
 static void test_a_member_that_catches_up_records_the_times_of_the_proposals(void **state)
 {
     (void)state;
-    struct kv_fixture bed = {.wall_s = 9000, .late = true};
+    struct kv_fixture bed = {0};
     kv_fixture_open(&bed, &(struct kv_config){0});
+    bed.wall_s = 9000;
+    bed.late = true;
     for (int64_t i = 0; i < 3 * TIMELINE_ROW; i++) { /* several records, of which the backend has none yet */
         put_proposed_at(&bed, 5000 + i);
     }
@@ -213,8 +215,9 @@ static void test_a_member_that_catches_up_records_the_times_of_the_proposals(voi
 static void test_a_wrong_clock_of_the_proposer_does_not_disorder_the_times(void **state)
 {
     (void)state;
-    struct kv_fixture bed = {.wall_s = 5000};
+    struct kv_fixture bed = {0};
     kv_fixture_open(&bed, &(struct kv_config){0});
+    bed.wall_s = 5000;
     put_proposed_at(&bed, 999999); /* 2 */
     kv_fixture_commit(&bed);
     kv_fixture_crash(&bed, 0);
@@ -230,9 +233,10 @@ static void test_a_wrong_clock_of_the_proposer_does_not_disorder_the_times(void 
 static void test_a_write_without_a_time_that_is_applied_late_has_no_time(void **state)
 {
     (void)state;
-    struct kv_fixture bed = {.wall_s = 5000};
+    struct kv_fixture bed = {0};
     struct moment moment;
     kv_fixture_open(&bed, &(struct kv_config){0});
+    bed.wall_s = 5000;
     put_proposed_at(&bed, 0); /* 2 */
     bed.wall_s = 5100;
     bed.late = true;
