@@ -328,7 +328,9 @@ static void open_client_ports(struct serving *serving)
     scrub_start(&serving->scrub, &serving->member, &serving->services, &serving->metrics);
     cert_expiry_start(&serving->expiry, &serving->loop, &serving->certificates, serving->peers.tls, config);
     metrics_endpoint_add(&serving->metrics, &serving->expiry.metrics);
-    host_facts_start(&serving->facts, &serving->status.vitals, &serving->peers, &serving->backup, &serving->expiry);
+    host_facts_start(&serving->facts, &serving->status.vitals, &serving->peers, &serving->backup, &serving->expiry,
+                     &serving->certificates);
+    metrics_endpoint_add(&serving->metrics, &serving->facts.metrics);
     offer_metrics(serving);
     bool apart = config->listen_client_http_urls.count > 0;
     serve_listen_to_clients(serving, &config->listen_client_urls, apart ? SERVER_GRPC_ONLY : SERVER_BOTH);

@@ -1,19 +1,18 @@
-/* kedgeutl init: writes the certificates and configuration files of a new cluster, renews the certificates, or adds a
- * member. Each of the three creates exactly one directory. */
+/* kedgeutl init: writes the certificates and configuration files of a new cluster, renews the certificates, adds a
+ * member, or rotates the CA. */
 #include "base/text/redact.h"
 #include "base/text/shell.h"
 #include "cmd/kedgeutl/commands.h"
-#include "cmd/kedgeutl/init_ca.h"
 #include "cmd/kedgeutl/init_config.h"
+#include "cmd/kedgeutl/init_rotation.h"
 #include "snapshot/s3/object_url.h"
 #include "snapshot/stream/age.h"
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#define RENEWAL "renewal-"
+#define CERTIFICATE_FILES "ca.crt member.crt member.key"
 
 /* clang-format off */
 const char commands_init_about[] =
@@ -25,11 +24,15 @@ const char commands_init_about[] =
     "host name. An IPv6 address needs brackets if a port follows. The client port defaults to 2379, and the peer\n"
     "port to the next one.\n"
     "\n"
-    "The command never overwrites a file. It writes everything or nothing, and contacts no other machine.\n"
+    "--rotate-ca replaces the CA without downtime, in four stages: trust, clients, members and drop. Each stage\n"
+    "asks the members whether the one before is complete, replaces the certificates in the directory, and prints\n"
+    "what to copy. A stage can be repeated. Outside a rotation, the command never overwrites a file. It writes\n"
+    "everything or nothing, and contacts no other machine.\n"
     "\n"
     "  kedgeutl init prod a=db1 b=db2 c=db3 --backup-dir s3://my-bucket/prod\n"
     "  kedgeutl init prod --renew\n"
-    "  kedgeutl init prod --add d=10.0.0.4";
+    "  kedgeutl init prod --add d=10.0.0.4\n"
+    "  kedgeutl init prod --rotate-ca trust";
 
 const struct cli_flag commands_init_flags[] = {
     {"add", 0, CLI_BOOL, "false", NULL, false, "write the directory of one more member of an existing cluster"},
@@ -38,7 +41,9 @@ const struct cli_flag commands_init_flags[] = {
     {"cluster-name", 0, CLI_STRING, "", NULL, false, "the name that the status page shows (default: the directory's name)"},
     {"config-dir", 0, CLI_STRING, INIT_CONFIG_DIR, NULL, false, "where each member's directory will be on its host"},
     {"data-dir", 0, CLI_STRING, INIT_DATA_DIR, NULL, false, "each member's data directory on its host"},
+    {"force", 0, CLI_BOOL, "false", NULL, false, "with --rotate-ca: enter the next stage without asking the members"},
     {"renew", 0, CLI_BOOL, "false", NULL, false, "issue new certificates from the same CA, into a new subdirectory"},
+    {"rotate-ca", 0, CLI_STRING, "", NULL, false, "enter this stage of a CA rotation: trust, clients, members or drop"},
     {0},
 };
 /* clang-format on */
@@ -49,7 +54,8 @@ struct init {
     const char *root;     /* the directory, without a trailing slash */
     const char *absolute; /* the same, as an absolute path */
     struct init_members members;
-    struct init_ca ca;
+    struct init_rotation rotation; /* owns the CAs */
+    const struct init_ca *ca;      /* the one that issues member certificates */
     struct init_tree tree;
 };
 
@@ -68,9 +74,16 @@ static const char *check_mode(struct init *init)
 {
     static const char *const only_when_new[] = {"backup-dir", "cluster-name", "config-dir", "data-dir"};
     const struct cli_call *call = init->call;
-    bool renew = cli_bool(call, "renew"), add = cli_bool(call, "add");
+    bool renew = cli_bool(call, "renew"), add = cli_bool(call, "add"), rotate = cli_given(call, "rotate-ca");
     if (call->arg_count == 0 || *call->args[0] == '\0' || strchr(call->args[0], '=') != NULL) {
         return "the first argument must be a directory, as in: kedgeutl init prod a=10.0.0.1 b=10.0.0.2 c=10.0.0.3";
+    }
+    if (rotate &&
+        (renew || add || call->arg_count > 1 || init_stage_parse(cli_string(call, "rotate-ca")) == INIT_STAGE_NONE)) {
+        return "--rotate-ca takes only the directory and a stage: trust, clients, members or drop, in this order";
+    }
+    if (!rotate && cli_given(call, "force")) {
+        return "--force applies only to --rotate-ca";
     }
     if (renew && (add || call->arg_count > 1)) {
         return "--renew takes only the directory, and renews the certificates of all members in it";
@@ -78,10 +91,10 @@ static const char *check_mode(struct init *init)
     if (add && call->arg_count != 2) {
         return "--add takes the directory and one NAME=ADDRESS; members join one at a time";
     }
-    if (!renew && call->arg_count == 1) {
+    if (!renew && !rotate && call->arg_count == 1) {
         return "name the members after the directory, as in: a=10.0.0.1 b=10.0.0.2 c=10.0.0.3";
     }
-    for (size_t i = 0; (renew || add) && i < sizeof only_when_new / sizeof only_when_new[0]; i++) {
+    for (size_t i = 0; (renew || add || rotate) && i < sizeof only_when_new / sizeof only_when_new[0]; i++) {
         if (cli_given(call, only_when_new[i])) {
             return arena_printf(init->arena, "--%s applies only to a new cluster; edit the members' kedge.yaml instead",
                                 only_when_new[i]);
@@ -234,10 +247,10 @@ static void warn_about_members(const struct init_members *members)
 
 static void print_ca_extension(const struct init *init, const char *directory)
 {
-    if (init->ca.old_expiry != NULL) {
+    if (init->ca->old_expiry != NULL) {
         printf("\nThe original CA certificate is valid only until %s. %s is a new certificate for the same\n"
                "CA key, valid for ten years. Every member and client needs it by that date, in any order.\n",
-               init->ca.old_expiry, shown(init, arena_printf(init->arena, "%s/ca.crt", directory)));
+               init->ca->old_expiry, shown(init, arena_printf(init->arena, "%s/ca.crt", directory)));
     }
 }
 
@@ -290,15 +303,15 @@ static void print_created(const struct init *init, const struct init_settings *s
     printf("\nThe file " INIT_BOOTSTRAP_FILE " lets a member bootstrap the cluster. If you copy a member's directory\n"
            "again later, leave it out (tar --exclude=pending).\n");
     printf("\nRenew the certificates before %s:\n  kedgeutl init %s --renew\n",
-           init_ca_issued_expiry(&init->ca, init->arena), shell_quote(init->arena, init->root));
+           init_ca_issued_expiry(init->ca, init->arena), shell_quote(init->arena, init->root));
 }
 
-/* --- the three modes ---------------------------------------------------------------------------------------------- */
+/* --- the modes ---------------------------------------------------------------------------------------------------- */
 
 static void add_member_files(struct init *init, const char *directory, const struct init_member *member, bool joins,
                              const struct init_shared *shared)
 {
-    init_ca_issue_member(&init->ca, &init->tree, directory, member);
+    init_ca_issue_member(init->ca, &init->tree, directory, member);
     init_tree_add(&init->tree, directory, "kedge.yaml", INIT_SECRET,
                   init_config_member(init->arena, &init->members, member, joins, shared));
     init_tree_add(&init->tree, directory, "kedge.env", INIT_SECRET, shared->environment);
@@ -312,7 +325,7 @@ static void add_member_files(struct init *init, const char *directory, const str
 /* `root` is the absolute path that the tree will have. */
 static void add_admin_files(struct init *init, const char *root)
 {
-    init_ca_issue_admin(&init->ca, &init->tree, "admin");
+    init_ca_issue_admin(init->ca, &init->tree, "admin");
     init_tree_add(&init->tree, "admin", "env", INIT_PUBLIC,
                   init_config_client(init->arena, &init->members, arena_printf(init->arena, "%s/admin", root)));
 }
@@ -331,7 +344,7 @@ static const char *create(struct init *init)
         init_tree_add(&init->tree, ".", "backup-key.txt", INIT_SECRET,
                       arena_printf(init->arena, "# public key: %s\n%s\n", settings.backup_recipient, identity));
     }
-    init_ca_create(&init->ca, &init->tree, settings.cluster_name);
+    init_ca_create(&init->rotation.old, &init->tree, settings.cluster_name);
     add_admin_files(init, init->absolute);
     const struct init_shared shared = init_config_shared(init->arena, &settings);
     for (size_t i = 0; i < init->members.count; i++) {
@@ -346,37 +359,91 @@ static const char *create(struct init *init)
     return error;
 }
 
-/* One more than the highest number, so that the newest renewal stays recognizable when old ones are deleted. */
-static const char *next_renewal(const struct init *init)
+static void print_certificate_copies(const struct init *init, const struct init_shared *shared)
 {
-    unsigned long highest = 0;
-    DIR *directory = opendir(init->root);
-    if (directory != NULL) {
-        for (const struct dirent *entry; (entry = readdir(directory)) != NULL;) {
-            bool is_renewal = strncmp(entry->d_name, RENEWAL, strlen(RENEWAL)) == 0;
-            unsigned long number = is_renewal ? strtoul(entry->d_name + strlen(RENEWAL), NULL, 10) : 0;
-            highest = number > highest ? number : highest;
-        }
-        closedir(directory);
+    printf("\nCopy " CERTIFICATE_FILES " from %s/NAME to each host. The members need no restart.\n",
+           shown(init, "members"));
+    for (size_t i = 0; shared->uses_unit && i < init->members.count; i++) {
+        const struct init_member *member = &init->members.items[i];
+        printf("  tar -cC %s --owner=kedge --group=kedge " CERTIFICATE_FILES " | ssh root@%s 'tar -xC " INIT_CONFIG_DIR
+               "'\n",
+               shown(init, arena_printf(init->arena, "members/%s", member->name)), host_of(member));
     }
-    return arena_printf(init->arena, RENEWAL "%lu", highest + 1);
+}
+
+static void print_client_copies(const struct init *init)
+{
+    printf("\nGive ca.crt, client.crt and client.key from %s to every client, and restart it. kube-apiserver\n"
+           "reads ca.crt only when it starts. The client certificate is valid until %s. Use it here too:\n",
+           shown(init, "admin"), init_ca_issued_expiry(&init->rotation.old, init->arena));
+    print_source(init, "admin/env");
+}
+
+static void print_next_stage(const struct init *init, enum init_stage stage)
+{
+    printf("\nThen continue the rotation:\n  kedgeutl init %s --rotate-ca %s\n", shell_quote(init->arena, init->root),
+           init_stage_name(stage));
+}
+
+static const char *rotate(struct init *init, const struct init_shared *shared)
+{
+    static const char *const effects[] = {
+        [INIT_STAGE_TRUST] = "the members trust a new CA as well as the old one",
+        [INIT_STAGE_CLIENTS] = "the clients get a certificate from the new CA, and trust both",
+        [INIT_STAGE_MEMBERS] = "the members get certificates from the new CA",
+        [INIT_STAGE_DROP] = "the members stop trusting the old CA, and close the connections that use it",
+    };
+    const enum init_stage stage = init_stage_parse(cli_string(init->call, "rotate-ca"));
+    const char *error = init_rotation_enter(&init->rotation, stage, cli_bool(init->call, "force"));
+    if (error != NULL) {
+        return error;
+    }
+    printf("Stage %d of %d: %s.\n", (int)stage, (int)INIT_STAGE_DROP, effects[stage]);
+    if (stage == INIT_STAGE_CLIENTS) {
+        print_client_copies(init);
+    } else {
+        print_certificate_copies(init, shared);
+    }
+    if (stage != INIT_STAGE_DROP) {
+        print_next_stage(init, stage + 1);
+    } else {
+        printf("\nThat completes the rotation. The old CA and its renewals are in %s-*.\n"
+               "Clients still trust the old CA until they are restarted with %s.\n",
+               shown(init, "retired"), shown(init, "admin/ca.crt"));
+    }
+    return NULL;
+}
+
+/* A renewal directory would be outdated by the next stage, so the files are replaced, as a stage replaces them. */
+static const char *renew_in_rotation(struct init *init, const struct init_shared *shared)
+{
+    const char *error = init_rotation_renew(&init->rotation);
+    if (error == NULL) {
+        printf("A CA rotation is in progress, so the new certificates have replaced those in %s.\n",
+               shell_quote(init->arena, init->root));
+        print_certificate_copies(init, shared);
+        print_client_copies(init);
+        print_next_stage(init, init->rotation.stage + 1);
+    }
+    return error;
 }
 
 static const char *renew(struct init *init, const struct init_shared *shared)
 {
     struct arena *arena = init->arena;
-    const char *name = next_renewal(init);
+    /* One more than the highest number, so that the newest renewal stays recognizable when old ones are deleted. */
+    const char *name = arena_printf(arena, INIT_RENEWAL "%lu", init_tree_highest_number(init->root, INIT_RENEWAL) + 1);
     add_admin_files(init, arena_printf(arena, "%s/%s", init->absolute, name));
     for (size_t i = 0; i < init->members.count; i++) {
         const struct init_member *member = &init->members.items[i];
-        init_ca_issue_member(&init->ca, &init->tree, arena_printf(arena, "members/%s", member->name), member);
+        init_ca_issue_member(init->ca, &init->tree, arena_printf(arena, "members/%s", member->name), member);
     }
     const char *error = init_tree_write(&init->tree, arena_printf(arena, "%s/%s", init->root, name));
     if (error != NULL) {
         return error;
     }
     printf("Wrote new certificates to %s. They are valid until %s.\n", shown(init, name),
-           init_ca_issued_expiry(&init->ca, arena));
+           init_ca_issued_expiry(init->ca, arena));
     printf("\nCopy %s/NAME/* over the old files on each host. The members need no restart.\n",
            shown(init, arena_printf(arena, "%s/members", name)));
     for (size_t i = 0; shared->uses_unit && i < init->members.count; i++) {
@@ -413,7 +480,7 @@ static const char *add(struct init *init, const struct init_shared *shared)
     warn_about_members(&init->members);
     const char *peer_url = shell_quote(arena, member->peer_urls.items[0].text);
     printf("Wrote %s, with the settings of %s. Its certificate is valid until %s.\n", shown(init, directory),
-           init->members.items[0].name, init_ca_issued_expiry(&init->ca, arena));
+           init->members.items[0].name, init_ca_issued_expiry(init->ca, arena));
     printf("\nAdd the member. This command keeps running until the member is a voter:\n"
            "  kedgectl member add %s --auto-promote --peer-urls %s\n",
            member->name, peer_url);
@@ -427,16 +494,24 @@ static const char *add(struct init *init, const struct init_shared *shared)
 
 static const char *run(struct init *init)
 {
-    if (!cli_bool(init->call, "renew") && !cli_bool(init->call, "add")) {
+    const bool rotates = cli_given(init->call, "rotate-ca");
+    if (!cli_bool(init->call, "renew") && !cli_bool(init->call, "add") && !rotates) {
         return create(init);
     }
     struct init_shared shared = {0};
     const char *error = init_config_load(init->arena, init->root, &init->members, &shared);
-    error = error != NULL ? error : init_ca_load(&init->ca, init->arena, init->root);
-    if (error != NULL) {
-        return error;
+    error = error != NULL ? error : init_rotation_load(&init->rotation);
+    if (error != NULL || rotates) {
+        return error != NULL ? error : rotate(init, &shared);
     }
-    return cli_bool(init->call, "add") ? add(init, &shared) : renew(init, &shared);
+    if (init->rotation.stage == INIT_STAGE_DROP) {
+        return arena_printf(init->arena, "a CA rotation was interrupted; first run: kedgeutl init %s --rotate-ca drop",
+                            shell_quote(init->arena, init->root));
+    }
+    init->ca = init_rotation_member_ca(&init->rotation);
+    return cli_bool(init->call, "add")               ? add(init, &shared)
+           : init->rotation.stage == INIT_STAGE_NONE ? renew(init, &shared)
+                                                     : renew_in_rotation(init, &shared);
 }
 
 int commands_init(struct cli_call *call)
@@ -446,9 +521,13 @@ int commands_init(struct cli_call *call)
     if (error != NULL) {
         return cli_fail(CLI_BAD_ARGS, "%s", error);
     }
-    init.ca.days = (int)cli_number(call, "cert-days");
     error = take_root(&init);
+    init.rotation = (struct init_rotation){.arena = init.arena,
+                                           .root = init.root,
+                                           .members = &init.members,
+                                           .old.days = (int)cli_number(call, "cert-days")};
+    init.ca = &init.rotation.old;
     error = error != NULL ? error : run(&init);
-    init_ca_free(&init.ca);
+    init_rotation_free(&init.rotation);
     return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s", error);
 }

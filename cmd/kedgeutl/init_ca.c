@@ -4,7 +4,9 @@
 #include "base/check.h"
 #include "server/security/x509_issue.h"
 #include <errno.h>
+#include <limits.h>
 #include <openssl/pem.h>
+#include <openssl/rand.h>
 #include <openssl/x509v3.h>
 #include <time.h>
 
@@ -60,12 +62,12 @@ const char *init_ca_issued_expiry(const struct init_ca *ca, struct arena *arena)
 
 /* --- the CA ------------------------------------------------------------------------------------------------------- */
 
-static X509 *self_sign(const X509_NAME *subject, EVP_PKEY *key)
+static X509 *self_sign(const X509_NAME *subject, EVP_PKEY *key, int backdated_s)
 {
     const struct x509_profile profile = {.key_usage = "critical,keyCertSign,cRLSign",
                                          .basic_constraints = "critical,CA:TRUE,pathlen:0",
                                          .days = INIT_CA_DAYS,
-                                         .backdated_s = CLOCK_SKEW_S,
+                                         .backdated_s = backdated_s,
                                          .digest = EVP_sha256()};
     return x509_issue(subject, key, &profile, NULL, NULL);
 }
@@ -74,10 +76,38 @@ void init_ca_create(struct init_ca *ca, struct init_tree *tree, const char *clus
 {
     X509_NAME *subject = x509_subject(cluster_name, "kedge-ca");
     ca->key = new_key();
-    ca->certificate = self_sign(subject, ca->key);
+    ca->certificate = self_sign(subject, ca->key, CLOCK_SKEW_S);
     X509_NAME_free(subject);
     add_certificate(tree, "ca", "ca.crt", ca->certificate);
     add_key(tree, "ca", "ca.key", ca->key);
+}
+
+/* How long ago the certificate became valid. */
+static int age_s(const X509 *certificate)
+{
+    int days = 0, seconds = 0;
+    ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(certificate), NULL);
+    return days < 0 || seconds < 0 ? 0 : days < INT_MAX / DAY_S - 1 ? days * DAY_S + seconds : INT_MAX;
+}
+
+/* Members take the CA whose validity starts last for the new one, so it is backdated less than the old one. */
+void init_ca_create_successor(struct init_ca *ca, const struct init_ca *old, struct init_tree *tree)
+{
+    char cluster[65] = "";
+    uint16_t random;
+    struct tm utc;
+    const time_t now = time(NULL);
+    const int half_age_s = age_s(old->certificate) / 2;
+    CHECK(RAND_bytes((unsigned char *)&random, sizeof random) == 1);
+    X509_NAME_get_text_by_NID(X509_get_subject_name(old->certificate), NID_organizationName, cluster, sizeof cluster);
+    X509_NAME *subject =
+        x509_subject(*cluster == '\0' ? NULL : cluster,
+                     arena_printf(tree->arena, "kedge-ca-%s-%04x", date_of(tree->arena, gmtime_r(&now, &utc)), random));
+    ca->key = new_key();
+    ca->certificate = self_sign(subject, ca->key, half_age_s < CLOCK_SKEW_S ? half_age_s : CLOCK_SKEW_S);
+    X509_NAME_free(subject);
+    add_certificate(tree, ".", "ca.crt", ca->certificate);
+    add_key(tree, ".", "ca.key", ca->key);
 }
 
 static const char *read_pair(struct init_ca *ca, struct arena *arena, const char *cert_path, const char *key_path)
@@ -102,10 +132,10 @@ static const char *read_pair(struct init_ca *ca, struct arena *arena, const char
     return ca->key != NULL ? NULL : arena_printf(arena, "%s is not an unencrypted PEM private key", key_path);
 }
 
-const char *init_ca_load(struct init_ca *ca, struct arena *arena, const char *root)
+const char *init_ca_load(struct init_ca *ca, struct arena *arena, const char *directory)
 {
-    const char *cert_path = arena_printf(arena, "%s/ca/ca.crt", root);
-    const char *key_path = arena_printf(arena, "%s/ca/ca.key", root);
+    const char *cert_path = arena_printf(arena, "%s/ca.crt", directory);
+    const char *key_path = arena_printf(arena, "%s/ca.key", directory);
     const char *error = read_pair(ca, arena, cert_path, key_path);
     if (error != NULL) {
         return error;
@@ -121,7 +151,8 @@ const char *init_ca_load(struct init_ca *ca, struct arena *arena, const char *ro
         return arena_printf(arena, "%s is not a self-signed ECDSA CA, as init creates it", cert_path);
     }
     if (ASN1_TIME_cmp_time_t(not_after, issued_expiry(ca)) <= 0) {
-        X509 *extended = self_sign(X509_get_subject_name(ca->certificate), ca->key);
+        /* It keeps its start, or it would look newer than its successor in a rotation. */
+        X509 *extended = self_sign(X509_get_subject_name(ca->certificate), ca->key, age_s(ca->certificate));
         X509_free(ca->certificate);
         ca->certificate = extended;
         ca->old_expiry = date_of(arena, &utc);
@@ -135,7 +166,22 @@ void init_ca_free(struct init_ca *ca)
     EVP_PKEY_free(ca->key);
 }
 
+const char *init_ca_subject(const struct init_ca *ca, struct arena *arena)
+{
+    BIO *out = BIO_new(BIO_s_mem());
+    CHECK(out != NULL && X509_NAME_print_ex(out, X509_get_subject_name(ca->certificate), 0, XN_FLAG_RFC2253) >= 0);
+    return text_of(arena, out);
+}
+
 /* --- issuing certificates ----------------------------------------------------------------------------------------- */
+
+void init_ca_add_trusted(const struct init_ca *ca, struct init_tree *tree, const char *directory)
+{
+    BIO *out = BIO_new(BIO_s_mem());
+    CHECK(out != NULL && PEM_write_bio_X509(out, ca->certificate) == 1);
+    CHECK(ca->also_trusted == NULL || PEM_write_bio_X509(out, ca->also_trusted) == 1);
+    init_tree_add(tree, directory, "ca.crt", INIT_PUBLIC, text_of(tree->arena, out));
+}
 
 static void issue(const struct init_ca *ca, struct init_tree *tree, const char *directory, const char *file,
                   const char *common_name, const char *alt_names)
@@ -152,7 +198,7 @@ static void issue(const struct init_ca *ca, struct init_tree *tree, const char *
     EVP_PKEY *key = new_key();
     X509_NAME *subject = x509_subject(NULL, common_name);
     X509 *certificate = x509_issue(subject, key, &profile, ca->certificate, ca->key);
-    add_certificate(tree, directory, "ca.crt", ca->certificate);
+    init_ca_add_trusted(ca, tree, directory);
     add_certificate(tree, directory, arena_printf(tree->arena, "%s.crt", file), certificate);
     add_key(tree, directory, arena_printf(tree->arena, "%s.key", file), key);
     X509_free(certificate);

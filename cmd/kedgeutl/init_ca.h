@@ -12,17 +12,24 @@ enum { INIT_CA_DAYS = 3650, INIT_MAX_DAYS = 1825 };
 struct init_ca {
     X509 *certificate;
     EVP_PKEY *key;
-    int days;               /* the validity of the certificates that it issues */
-    const char *old_expiry; /* if init_ca_load extended the CA: the date on which ca/ca.crt expires */
+    int days;                 /* the validity of the certificates that it issues */
+    const char *old_expiry;   /* if init_ca_load extended the CA: the date on which its ca.crt expires */
+    const X509 *also_trusted; /* during a rotation: the other CA, which ca.crt gets too. Not owned */
 };
 
 /* Creates the CA and adds ca/ca.crt and ca/ca.key to the tree. */
 void init_ca_create(struct init_ca *ca, struct init_tree *tree, const char *cluster_name);
-/* Reads the CA from `root`/ca. If it would expire before the certificates that it issues, it gets a new certificate
+/* Creates the CA that replaces `old`, under a name of its own, and adds ca.crt and ca.key to the tree's root. */
+void init_ca_create_successor(struct init_ca *ca, const struct init_ca *old, struct init_tree *tree);
+/* Reads the CA from `directory`. If it would expire before the certificates that it issues, it gets a new certificate
  * with the same key and subject. Either certificate then verifies what the CA has signed. Returns NULL or an error. */
-const char *init_ca_load(struct init_ca *ca, struct arena *arena, const char *root);
+const char *init_ca_load(struct init_ca *ca, struct arena *arena, const char *directory);
 void init_ca_free(struct init_ca *ca);
+/* The subject, as members report it. */
+const char *init_ca_subject(const struct init_ca *ca, struct arena *arena);
 
+/* Adds ca.crt to a directory of the tree. */
+void init_ca_add_trusted(const struct init_ca *ca, struct init_tree *tree, const char *directory);
 /* Adds ca.crt, member.crt and member.key to a directory of the tree. The member's hosts must be valid. */
 void init_ca_issue_member(const struct init_ca *ca, struct init_tree *tree, const char *directory,
                           const struct init_member *member);

@@ -113,3 +113,46 @@ const char *init_tree_write(const struct init_tree *tree, const char *path)
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return error == 0 ? NULL : arena_printf(tree->arena, "cannot create %s: %s", path, strerror(error));
 }
+
+const char *init_tree_replace(const struct init_tree *tree, const char *path)
+{
+    enum { WRITE, RENAME, CLEAN_UP };
+    const char *problem = NULL;
+    sigset_t all, before; /* an interruption would leave a certificate with another one's key */
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &before);
+    for (int pass = WRITE; pass <= CLEAN_UP; pass++) {
+        for (const struct init_file *file = tree->files; file != NULL; file = file->next) {
+            const char *target = arena_printf(tree->arena, "%s/%s", path, file->path);
+            const char *temporary = arena_printf(tree->arena, "%s.new", target);
+            int error = 0;
+            if (pass != RENAME) {
+                unlink(temporary);
+            }
+            if (problem == NULL && pass == WRITE) {
+                error = write_file(temporary, file);
+            } else if (problem == NULL && pass == RENAME) {
+                error = atomic_file_commit(-1, temporary, target, ATOMIC_FILE_REPLACE) == 0 ? 0 : errno;
+            }
+            problem = error == 0 ? problem : arena_printf(tree->arena, "cannot write %s: %s", target, strerror(error));
+        }
+    }
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return problem;
+}
+
+unsigned long init_tree_highest_number(const char *root, const char *prefix)
+{
+    unsigned long highest = 0;
+    DIR *directory = opendir(root);
+    if (directory == NULL) {
+        return 0;
+    }
+    for (const struct dirent *entry; (entry = readdir(directory)) != NULL;) {
+        bool matches = strncmp(entry->d_name, prefix, strlen(prefix)) == 0;
+        unsigned long number = matches ? strtoul(entry->d_name + strlen(prefix), NULL, 10) : 0;
+        highest = number > highest ? number : highest;
+    }
+    closedir(directory);
+    return highest;
+}

@@ -19,4 +19,11 @@ void init_tree_add(struct init_tree *tree, const char *directory, const char *na
  * Directories get mode 0700. Returns NULL, or an error in the arena. */
 const char *init_tree_write(const struct init_tree *tree, const char *path);
 
+/* Replaces the tree's files under `path`, whose directories must exist. All of them are written before the first is
+ * renamed into place, so a full disk changes nothing. Returns NULL, or an error in the arena. */
+const char *init_tree_replace(const struct init_tree *tree, const char *path);
+
+/* The highest N among the entries of `root` that are named `prefix`N; 0 if there is none. */
+unsigned long init_tree_highest_number(const char *root, const char *prefix);
+
 #endif

@@ -29,9 +29,11 @@
     X(MEMBER_NOT_STARTED, "member-not-started", WARNING, "member-down")                                                \
     X(MEMBER_UNREACHABLE, "member-unreachable", WARNING, "member-unreachable")                                         \
     X(CLIENT_REFUSED, "client-refused", WARNING, "member-unreachable")                                                 \
+    X(CLIENTS_LOCKED_OUT, "clients-locked-out", WARNING, "clients-locked-out")                                         \
     X(NETWORK_PARTITION, "network-partition", WARNING, "network-partition")                                            \
     X(MEMBER_WITHOUT_LEADER, "member-without-leader", WARNING, "network-partition")                                    \
     X(DISK_FULL, "disk-full", WARNING, "no-space-database-space-exceeded")                                             \
+    X(DISK_LOW, "disk-low", WARNING, "disk-almost-full")                                                               \
     X(SLOW_DISK, "slow-disk", WARNING, "slow-requests")                                                                \
     X(REPAIR_DECLINED, "repair-declined", WARNING, "corrupt-files-and-repairs")                                        \
     X(REPAIR_IN_PROGRESS, "repair-in-progress", WARNING, "corrupt-files-and-repairs")                                  \

@@ -10,7 +10,7 @@
 static const char *why_not_caught_up(const struct cluster_view *view, const struct member_view *member)
 {
     if (member->stop_announced) {
-        return "is restarting";
+        return "is stopped";
     }
     if (member->presence != PRESENCE_RESPONDING) {
         return "is not answering";

@@ -64,13 +64,15 @@ static const char *describe(const struct cluster_view *view, const struct member
                             const Kedgepb__Certificate *certificate)
 {
     const char *use = view_escape(view, certificate->use), *subject = view_escape(view, certificate->subject);
+    /* What a member presents to its clients is a server certificate. */
+    const char *own = strcmp(use, "client") == 0 ? "server" : use;
     switch (certificate->position) {
     case KEDGEPB__CERTIFICATE__POSITION__INTERMEDIATE:
-        return view_printf(view, "The intermediate %s CA certificate of %s (%s)", use, member->name, subject);
+        return view_printf(view, "The intermediate %s CA certificate of %s (%s)", own, member->name, subject);
     case KEDGEPB__CERTIFICATE__POSITION__CA:
         return view_printf(view, "The trusted %s CA certificate of %s (%s)", use, member->name, subject);
     default:
-        return view_printf(view, "The %s certificate of %s", use, member->name);
+        return view_printf(view, "The %s certificate of %s", own, member->name);
     }
 }
 

@@ -135,7 +135,8 @@ static void check_absent_members(struct report *report)
     members = view_select(view, is_restarting);
     if (members.count > 0) {
         report_transition(report,
-                          view_printf(view, "%s %s restarting.", view_names(view, members), is_or_are(members)));
+                          view_printf(view, "%s %s stopped cleanly and %s not back yet.", view_names(view, members),
+                                      members.count == 1 ? "was" : "were", is_or_are(members)));
     }
 }
 
@@ -154,6 +155,7 @@ struct outage {
     struct member_view *member;
     struct member_set peers;
     const char *error;
+    const struct member_view *witness; /* the peer that reported the error; NULL = the member itself */
 };
 
 static const Kedgepb__Link **pair(const struct broken_links *broken, const struct member_view *a,
@@ -191,16 +193,31 @@ static struct broken_links find_broken_links(const struct cluster_view *view)
     return broken;
 }
 
+/* An error names the address that was dialed, so the member's own error is preferred to one that a peer has about it. */
+static void take_error(struct outage *outage, const struct member_view *peer, const Kedgepb__Link *link)
+{
+    const Kedgepb__Link *own = view_link(outage->member, peer);
+    const bool has_own = own != NULL && !own->reached && *own->error != '\0' &&
+                         (own->cause == link->cause || (!link_is_refused(own) && !link_is_refused(link)));
+    if (has_own && (*outage->error == '\0' || outage->witness != NULL)) {
+        outage->error = own->error;
+        outage->witness = NULL;
+    } else if (*outage->error == '\0') {
+        outage->error = link->error;
+        outage->witness = peer;
+    }
+}
+
 static struct outage outage_of(const struct broken_links *broken, const struct link_problem *problem,
                                struct member_view *member)
 {
-    struct outage outage = {problem, member, view_select(broken->view, NULL), ""};
+    struct outage outage = {problem, member, view_select(broken->view, NULL), "", NULL};
     view_each(peer, broken->view)
     {
         const Kedgepb__Link *link = *pair(broken, member, peer);
         if (link != NULL && (link_is_refused(link) ? link->cause : KEDGEPB__LINK__CAUSE__UNKNOWN) == problem->cause) {
             member_set_add(&outage.peers, peer);
-            outage.error = *outage.error == '\0' ? link->error : outage.error;
+            take_error(&outage, peer, link);
         }
     }
     return outage;
@@ -227,7 +244,9 @@ static bool take_outage(struct broken_links *broken, struct outage *worst)
 static const char *describe_outage(const struct cluster_view *view, const struct outage *outage)
 {
     const char *peers = view_names(view, outage->peers), *reason = outage->problem->reason;
-    const char *error = *outage->error == '\0' ? "" : view_printf(view, " (%s)", view_escape(view, outage->error));
+    const char *witness = outage->witness == NULL ? "" : view_printf(view, "%s reports: ", outage->witness->name);
+    const char *error =
+        *outage->error == '\0' ? "" : view_printf(view, " (%s%s)", witness, view_escape(view, outage->error));
     return reason == NULL
                ? view_printf(view, "%s cannot reach %s%s.", outage->member->name, peers, error)
                : view_printf(view, "%s cannot connect to %s because %s%s.", outage->member->name, peers, reason, error);

@@ -1,6 +1,8 @@
 /* Rules for slow writes, slow disks, lagging members and frequent elections. */
 #include "core/health/rules.h"
 
+#include "base/text/human.h"
+
 #include <inttypes.h>
 
 #define SLOW_WRITE_MS 300         /* on average */
@@ -19,7 +21,9 @@ static const char *describe_disk(const struct cluster_view *view, const struct m
     const Kedgepb__Pace *syncs = member->vitals->syncs;
     return view_printf(view, "disk of %s takes %.0f ms to sync%s", member->name,
                        syncs->ms > (double)syncs->waiting_ms ? syncs->ms : (double)syncs->waiting_ms,
-                       syncs->normal_ms <= 0 ? "" : view_printf(view, " (normally %.3g ms)", syncs->normal_ms));
+                       syncs->normal_ms <= 0
+                           ? ""
+                           : view_printf(view, " (normally %s ms)", human_number(view->arena, syncs->normal_ms)));
 }
 
 static double slowest_write_ms(const struct cluster_view *view)

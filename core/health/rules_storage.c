@@ -1,15 +1,13 @@
 /* Rules for missing files, corruption, repairs, full disks and the storage quota. */
 #include "core/health/rules.h"
 
+#include "base/text/human.h"
+#include "core/health/flood.h"
 #include "kv/rpc.pb-c.h"
 #include <inttypes.h>
 #include <string.h>
 
-#define NEAR_QUOTA_PERCENT 80
-#define AT_QUOTA_PERCENT 90  /* from here on, the next write may be refused */
-#define FLOOD_KEYS_PER_S 100 /* the minimum rate of new keys that counts as a flood */
-#define FLOOD_FULL_S 3600
-#define HISTORY_FULL_S 600 /* shorter, because the next compaction frees overwritten values */
+#define AT_QUOTA_PERCENT 90 /* from here on, the next write may be refused */
 #define GROWTH_FULL_S (3 * DAY_S)
 
 #define SEE_NO_SPACE "kedgectl top shows what uses the space; see \"No space\" in docs/guides/troubleshooting.md"
@@ -80,7 +78,8 @@ static bool has_unrepaired_corruption(const struct cluster_view *view, const str
 static bool was_repaired(const struct cluster_view *view, const struct member_view *member)
 {
     (void)view;
-    return recent_repair(member, "finished") != NULL;
+    const Kedgepb__Repair *repair = recent_repair(member, "finished");
+    return repair != NULL && !repair->planned;
 }
 
 static void check_repair_and_scrub(struct report *report, struct member_view *member)
@@ -231,16 +230,15 @@ static bool is_near_quota(const struct cluster_view *view, const struct member_v
     return uses_quota(member, NEAR_QUOTA_PERCENT);
 }
 
+static enum flood_kind flood_of(const struct member_view *member)
+{
+    return flood_kind_of(member->vitals->flood, member->vitals->size, member->vitals->quota);
+}
+
 static bool is_flooded(const struct cluster_view *view, const struct member_view *member)
 {
-    const Kedgepb__Flood *flood = member->vitals->flood;
     (void)view;
-    if (flood == NULL || flood->full_in_s == 0 || flood->writes_per_s <= 0) {
-        return false;
-    }
-    return flood->new_keys_per_s >= FLOOD_KEYS_PER_S
-               ? flood->full_in_s < FLOOD_FULL_S
-               : flood->full_in_s < HISTORY_FULL_S && !is_near_quota(view, member);
+    return flood_of(member) != FLOOD_NONE;
 }
 
 static bool is_growing(const struct cluster_view *view, const struct member_view *member)
@@ -250,19 +248,36 @@ static bool is_growing(const struct cluster_view *view, const struct member_view
     return growth != NULL && growth->full_in_s > 0 && growth->full_in_s < (uint64_t)GROWTH_FULL_S;
 }
 
+/* Peers hide the prefix from each other, so any member that names it will do. */
+static const char *heaviest_prefix(const struct cluster_view *view)
+{
+    Kedgepb__Flood named = KEDGEPB__FLOOD__INIT;
+    view_each(member, view)
+    {
+        const Kedgepb__Flood *flood = member->vitals->flood;
+        named.group = flood != NULL && flood->heaviest_group.len > 0 ? flood->heaviest_group : named.group;
+    }
+    return view_prefix(view, &named, "One key prefix");
+}
+
 static void report_flood(struct report *report, struct member_set members)
 {
     const struct cluster_view *view = report->view;
     const Kedgepb__Flood *flood = members.members[0]->vitals->flood;
-    bool new_keys = flood->new_keys_per_s >= FLOOD_KEYS_PER_S;
-    report_finding(
-        report, FINDING_QUOTA_FLOOD, members,
-        view_printf(view, "%s fills the store at %.0f %s per second: the quota will be reached in %" PRIu64 " minutes.",
-                    view_prefix(view, view_busiest(view), "One key prefix"),
-                    new_keys ? flood->new_keys_per_s : flood->writes_per_s, new_keys ? "new keys" : "writes",
-                    flood->full_in_s / 60 + 1),
-        new_keys ? "kedgectl top shows details; kedgectl quota set blocks new keys under that prefix"
-                 : "kedgectl top shows which clients are writing; compact the history more often");
+    const enum flood_kind kind = flood_of(members.members[0]);
+    const char *prefix =
+        kind == FLOOD_BYTES ? heaviest_prefix(view) : view_prefix(view, view_busiest(view), "One key prefix");
+    const char *rate = kind == FLOOD_KEYS    ? view_printf(view, "%.0f new keys", flood->new_keys_per_s)
+                       : kind == FLOOD_BYTES ? view_printf(view, "%s of new data",
+                                                           human_bytes(view->arena, (uint64_t)flood->new_bytes_per_s))
+                                             : view_printf(view, "%.0f writes", flood->writes_per_s);
+    const uint64_t minutes = flood->full_in_s / 60 + 1;
+    report_finding(report, FINDING_QUOTA_FLOOD, members,
+                   view_printf(view, "%s receives %s per second: the quota will be reached in %" PRIu64 " minute%s.",
+                               prefix, rate, minutes, minutes == 1 ? "" : "s"),
+                   kind != FLOOD_HISTORY
+                       ? "kedgectl top shows details; kedgectl quota set blocks new keys under that prefix"
+                       : "kedgectl top shows which clients are writing; compact the history more often");
 }
 
 /* All members store the same data, so only the most urgent of these findings is reported. */
@@ -290,6 +305,37 @@ static void check_quota(struct report *report)
     }
 }
 
+/* The first of the member's file systems that has less free space than it needs, or NULL. */
+static const Kedgepb__Disk *low_disk(const struct member_view *member)
+{
+    for (size_t i = 0; i < member->vitals->n_disks; i++) {
+        if (member->vitals->disks[i]->free_bytes < member->vitals->disks[i]->needed_bytes) {
+            return member->vitals->disks[i];
+        }
+    }
+    return NULL;
+}
+
+static bool has_low_disk(const struct cluster_view *view, const struct member_view *member)
+{
+    return !has_full_disk(view, member) && low_disk(member) != NULL;
+}
+
+static void check_free_space(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    const struct member_set low = view_select(view, has_low_disk);
+    if (low.count == 0) {
+        return;
+    }
+    const Kedgepb__Disk *disk = low_disk(low.members[0]);
+    report_finding(report, FINDING_DISK_LOW, low,
+                   view_printf(view, "The disk is almost full on %s: %s has %s free for its %s, and needs %s.",
+                               view_names(view, low), low.members[0]->name, human_bytes(view->arena, disk->free_bytes),
+                               disk->wal ? "WAL" : "data", human_bytes(view->arena, disk->needed_bytes)),
+                   "free up disk space, or enlarge the volume");
+}
+
 void check_space(struct report *report)
 {
     const struct cluster_view *view = report->view;
@@ -297,6 +343,7 @@ void check_space(struct report *report)
     struct member_set alarmed;
     const char *names = alarmed_members(view, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &alarmed);
     mark_explained(full);
+    check_free_space(report);
     if (names == NULL) {
         if (full.count > 0) {
             report_finding(report, FINDING_DISK_FULL, full,

@@ -7,6 +7,7 @@
 #include "core/health/diagnosis.h"
 #include "core/repair.h"
 #include "core/restart.h"
+#include "kv/usage/volume.h"
 #include "raft/raft.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -16,6 +17,7 @@
 #define BEFORE_S 30  /* samples older than this define what is normal */
 #define GROWTH_S 120 /* the window for the database's growth rate */
 #define GROWTH_LEAST_S 60
+#define STEADY_S 15       /* live data grows steadily if it grew in each of three such periods */
 #define RESTART_MS 300000 /* how long a member may take to return from a clean stop */
 #define STOP_MS 10000     /* how long it may stay connected after it announced the stop */
 
@@ -31,6 +33,7 @@ static struct vitals_second take_sample(const struct vitals *v)
         .syncs = stats.syncs,
         .applied = stats.applied_total,
         .keys = kv.keys,
+        .live_bytes = kv_live_bytes(core_kv(v->core)),
         .size = kv.size_bytes,
         .leader = raft.leader,
         .leader_changes = stats.leader_changes_total,
@@ -199,13 +202,20 @@ static void notice_work(struct vitals *v, const struct core_stats *stats)
 
 /* --- taking a sample ---------------------------------------------------------------------------------------------- */
 
+static void keep_prefix(struct vitals_prefix *prefix, struct bytes name)
+{
+    prefix->len = name.len < sizeof prefix->name ? name.len : sizeof prefix->name;
+    if (prefix->len > 0) {
+        memcpy(prefix->name, name.data, prefix->len);
+    }
+}
+
 static void find_busiest(struct vitals *v)
 {
     uint64_t writes;
-    struct bytes name = kv_busiest(core_kv(v->core), &writes);
-    v->busiest.len = name.len < sizeof v->busiest.name ? name.len : sizeof v->busiest.name;
-    memcpy(v->busiest.name, name.len == 0 ? v->busiest.name : name.data, v->busiest.len);
-    v->busiest.writes_per_s = (double)writes / RECENT_S;
+    keep_prefix(&v->busiest, kv_busiest(core_kv(v->core), &writes));
+    keep_prefix(&v->heaviest, kv_heaviest(core_kv(v->core)));
+    v->busiest_writes_per_s = (double)writes / RECENT_S;
 }
 
 void vitals_second(struct vitals *v)
@@ -309,19 +319,34 @@ static Kedgepb__Growth *report_growth(const struct vitals *v, struct arena *aren
     return growth;
 }
 
-static Kedgepb__Flood *report_flood(const struct vitals *v, struct arena *arena, const struct vitals_second *last,
-                                    uint64_t quota)
+/* The slowest of the last periods counts, so that a single import is no flood. */
+static double new_bytes_per_s(const struct vitals *v)
 {
+    uint64_t least = UINT64_MAX;
+    for (uint64_t back = 0; back < 3 * STEADY_S; back += STEADY_S) {
+        uint64_t to = sample_before(v, back)->live_bytes, from = sample_before(v, back + STEADY_S)->live_bytes;
+        uint64_t rise = to > from ? to - from : 0;
+        least = rise < least ? rise : least;
+    }
+    return (double)least / STEADY_S;
+}
+
+Kedgepb__Flood *vitals_flood(const struct vitals *v, struct arena *arena)
+{
+    const struct kv_stats kv = kv_stats(core_kv(v->core));
     Kedgepb__Flood *flood = vitals_new(arena, Flood, flood);
     flood->group = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)v->busiest.name, .len = v->busiest.len};
-    flood->writes_per_s = v->busiest.writes_per_s;
+    flood->heaviest_group =
+        (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)v->heaviest.name, .len = v->heaviest.len};
+    flood->writes_per_s = v->busiest_writes_per_s;
     uint64_t seconds = sample_count(v) < GROWTH_S ? sample_count(v) : GROWTH_S;
     if (v->count > RECENT_S) {
         const struct vitals_second *recent = sample_before(v, RECENT_S);
         uint64_t before = earlier_peak_size(v);
-        flood->new_keys_per_s = last->keys > recent->keys ? (double)(last->keys - recent->keys) / RECENT_S : 0;
-        if (seconds >= GROWTH_LEAST_S && last->size > before && quota > last->size) {
-            flood->full_in_s = 1 + (quota - last->size) * seconds / (last->size - before);
+        flood->new_keys_per_s = kv.keys > recent->keys ? (double)(kv.keys - recent->keys) / RECENT_S : 0;
+        flood->new_bytes_per_s = new_bytes_per_s(v);
+        if (seconds >= GROWTH_LEAST_S && kv.size_bytes > before && kv.quota_bytes > kv.size_bytes) {
+            flood->full_in_s = 1 + (kv.quota_bytes - kv.size_bytes) * seconds / (kv.size_bytes - before);
         }
     }
     return flood;
@@ -413,7 +438,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->keys = kv.keys;
     out->revision = kv.revision;
     out->compact_revision = kv.compact_revision;
-    out->flood = report_flood(v, arena, &last, kv.quota_bytes);
+    out->flood = vitals_flood(v, arena);
     out->growth = report_growth(v, arena, kv.quota_bytes);
     out->wall_ms = core_wall_ms(v->core);
     out->last_backup = v->last_backup_s == NULL ? 0 : *v->last_backup_s;
@@ -437,14 +462,33 @@ static char *without_details(char *error)
     return *error == '\0' ? error : (char *)(uintptr_t) "see the member's log";
 }
 
+static void hide_clients(Kedgepb__Vitals *copy, const Kedgepb__Vitals *said, struct arena *arena)
+{
+    char *none = (char *)(uintptr_t)protobuf_c_empty_string;
+    copy->refused_clients = arena_alloc(arena, (said->n_refused_clients + 1) * sizeof(Kedgepb__RefusedClient *));
+    for (size_t i = 0; i < said->n_refused_clients; i++) {
+        Kedgepb__RefusedClient *client = copy->refused_clients[i] = arena_alloc(arena, sizeof *client);
+        *client = *said->refused_clients[i];
+        client->host = none;
+        client->error = without_details(client->error); /* it can quote the client's certificate */
+    }
+    copy->old_ca_users = arena_alloc(arena, (said->n_old_ca_users + 1) * sizeof(Kedgepb__OldCaUser *));
+    for (size_t i = 0; i < said->n_old_ca_users; i++) {
+        Kedgepb__OldCaUser *user = copy->old_ca_users[i] = arena_alloc(arena, sizeof *user);
+        *user = *said->old_ca_users[i];
+        user->host = user->common_name = none;
+    }
+}
+
 Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *said, struct arena *arena)
 {
     Kedgepb__Vitals *copy = arena_alloc(arena, sizeof *copy);
     *copy = *said;
+    hide_clients(copy, said, arena);
     if (said->flood != NULL) {
         copy->flood = arena_alloc(arena, sizeof *copy->flood);
         *copy->flood = *said->flood;
-        copy->flood->group = (ProtobufCBinaryData){0};
+        copy->flood->group = copy->flood->heaviest_group = (ProtobufCBinaryData){0};
     }
     if (said->backups != NULL) {
         Kedgepb__Backups *backups = copy->backups = arena_alloc(arena, sizeof *backups);

@@ -22,7 +22,7 @@ enum { VITALS_SECONDS = 600, VITALS_EVENTS = 50, VITALS_STOPS = 16 };
 /* The counters and gauges at the end of one second. The counters are totals since the start. */
 struct vitals_second {
     struct core_pace writes, syncs;
-    uint64_t applied, keys, size, leader, leader_changes, leader_transfers;
+    uint64_t applied, keys, live_bytes, size, leader, leader_changes, leader_transfers;
 };
 
 struct vitals_event {
@@ -61,11 +61,11 @@ struct vitals {
     struct vitals_stop {
         uint64_t id, at_ms;
     } stops[VITALS_STOPS]; /* the peers that announced a clean stop */
-    struct {
+    struct vitals_prefix {
         uint8_t name[200];
         size_t len;
-        double writes_per_s;
-    } busiest; /* the most written key prefix of the last ten seconds */
+    } busiest, heaviest; /* the key prefixes with the most writes and the most bytes in the last ten seconds */
+    double busiest_writes_per_s;
     struct {
         uint64_t leader, members, alarms, snapshots, copies;
         int64_t compact_revision;
@@ -82,7 +82,9 @@ void vitals_add_event(struct vitals *vitals, const char *format, ...) __attribut
 
 /* Reports the health stats. Strings and lists are in the arena, or in the core and valid until its next turn. */
 Kedgepb__Vitals *vitals_tell(const struct vitals *vitals, struct arena *arena);
-/* A shallow copy that names no key, and reveals nothing about the backup destination. */
+/* Only the field `flood` of those. */
+Kedgepb__Flood *vitals_flood(const struct vitals *vitals, struct arena *arena);
+/* A shallow copy that names no key and no client, and reveals nothing about the backup destination. */
 Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *said, struct arena *arena);
 
 #endif

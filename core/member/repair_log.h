@@ -43,6 +43,9 @@ struct repair_record {
     char cause[400];
 };
 
+/* The cause that is recorded when an operator has replaced a member whose files are intact. */
+#define REPAIR_CAUSE_PLANNED "the cluster has replaced this member"
+
 struct repair_history {
     struct repair_record *records; /* oldest first */
     size_t count;

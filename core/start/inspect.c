@@ -242,7 +242,7 @@ static void apply_marks(struct start *start)
         found(start, START_EMPTY, mem_strdup("the data directory is empty"));
     } else if (files->damage == START_INTACT && may_rejoin &&
                (removed || files->apart || (marks & (REPAIR_MARK_REMOVED | REPAIR_MARK_CONFLICT)) != 0)) {
-        found(start, START_OUTCAST, mem_strdup("the cluster has replaced this member"));
+        found(start, START_OUTCAST, mem_strdup(REPAIR_CAUSE_PLANNED));
     }
 }
 

@@ -634,3 +634,58 @@ tests:
         eval_time: 75m
         exp_samples:
           - {labels: '{alertname="WALArchiveStalled"}', value: 1}
+
+  - name: a client is locked out for ten minutes, after a mistyped command and among port scans
+    interval: 1m
+    input_series:
+      - {series: 'kedge_tls_handshake_failures_total{job="kedge", instance="a", port="client", reason="other"}', values: '0+600x50'}
+      - {series: 'kedge_tls_handshake_failures_total{job="kedge", instance="a", port="client", reason="certificate"}', values: '0x4 3x15 4+1x10 14x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 7m, exp_samples: []}
+      - {expr: *firing, eval_time: 11m, exp_samples: []}
+      - {expr: *firing, eval_time: 27m, exp_samples: [{labels: '{alertname="ClientsLockedOut"}', value: 1}]}
+      - {expr: *firing, eval_time: 40m, exp_samples: []}
+
+  - name: a large disk is mostly full, grows slowly, and then gets one large file
+    interval: 1m
+    input_series:
+      - {series: 'kedge_disk_free_bytes{job="kedge", instance="a", dir="data"}', values: '40000000000-1000000x70 9000000000x60'}
+      - {series: 'kedge_disk_needed_bytes{job="kedge", instance="a", dir="data"}', values: '2000000000x131'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 65m, exp_samples: []}
+      - {expr: *firing, eval_time: 90m, exp_samples: []}
+      - {expr: *firing, eval_time: 110m, exp_samples: []}
+
+  - name: a disk fills within the hour
+    interval: 1m
+    input_series:
+      - {series: 'kedge_disk_free_bytes{job="kedge", instance="a", dir="data"}', values: '50000000000-1000000000x50 0x20'}
+      - {series: 'kedge_disk_free_bytes{job="kedge", instance="a", dir="wal"}', values: '50000000000-1000000000x50 0x20'}
+      - {series: 'kedge_disk_needed_bytes{job="kedge", instance="a", dir="data"}', values: '2000000000x71'}
+      - {series: 'kedge_disk_full{job="kedge", instance="a"}', values: '0x50 1x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="DiskLow"}', value: 1}]}
+      - {expr: *firing, eval_time: 55m, exp_samples: [{labels: '{alertname="DiskFull"}', value: 1}]}
+
+  - name: a disk has had too little free space for a long time
+    interval: 1m
+    input_series:
+      - {series: 'kedge_disk_free_bytes{job="kedge", instance="a", dir="wal"}', values: '100000000x20'}
+      - {series: 'kedge_disk_needed_bytes{job="kedge", instance="a", dir="wal"}', values: '256000000x20'}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: DiskLow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kedge, instance: a}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#disk-almost-full
+              summary: 'a is running out of disk space: 100MB are free'
+
+  - name: a flood of large objects
+    interval: 1m
+    input_series:
+      - {series: 'kedge_quota_flood_seconds_left{job="kedge", instance="a"}', values: '0x5 1200-60x5 0x5'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5m, exp_samples: []}
+      - {expr: *firing, eval_time: 9m, exp_samples: [{labels: '{alertname="QuotaFlood"}', value: 1}]}
+      - {expr: *firing, eval_time: 14m, exp_samples: []}

@@ -66,6 +66,42 @@ groups:
           runbook_url: http://localhost:2379/status/troubleshooting#quota-almost-reached
           summary: the database of {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota
           description: "`kedgectl top` shows which prefixes and clients use the space."
+      - alert: QuotaFlood
+        expr: min by (job) (kedge_quota_flood_seconds_left > 0)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#quota-almost-reached
+          summary: a flood of writes fills the quota of {{ $labels.job }} in {{ $value | humanizeDuration }}
+          description: "`kedgectl status` names the key prefix."
+      # The member states how much space it needs, so a large disk that is mostly full raises no alert.
+      - alert: DiskLow
+        expr: >-
+          min without (dir) (kedge_disk_free_bytes < kedge_disk_needed_bytes
+          or kedge_disk_free_bytes and predict_linear(kedge_disk_free_bytes[1h], 3600) < 0
+          and deriv(kedge_disk_free_bytes[5m]) < 0)
+          unless kedge_disk_full == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#disk-almost-full
+          summary: "{{ $labels.instance }} is running out of disk space: {{ $value | humanize }}B are free"
+      - alert: DiskFull
+        expr: kedge_disk_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#no-space-database-space-exceeded
+          summary: the disk of {{ $labels.instance }} is full, so the member stores no writes
+      # Port scans and TCP probes have the reason "other". A single failure does not last for five minutes.
+      - alert: ClientsLockedOut
+        expr: sum by (job) (increase(kedge_tls_handshake_failures_total{port="client", reason="certificate"}[3m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#clients-locked-out
+          summary: clients of {{ $labels.job }} keep failing to connect because of a certificate
+          description: "`kedgectl status` names a client and the error."
       - alert: AlarmOn
         expr: etcd_debugging_server_alarms == 1
         labels: {severity: critical}

@@ -344,7 +344,8 @@ static void print_certificates(struct paper *p, const Kedgepb__Overview *o)
             const char **cells = row(p);
             cells[0] = name_of(o->members[i]);
             cells[1] = human_time(&p->arena, first->not_after);
-            cells[2] = arena_printf(&p->arena, "%s%s", first->use,
+            bool serves = first->position != KEDGEPB__CERTIFICATE__POSITION__CA && strcmp(first->use, "client") == 0;
+            cells[2] = arena_printf(&p->arena, "%s%s", serves ? "server" : first->use,
                                     first->position == KEDGEPB__CERTIFICATE__POSITION__LEAF ? ""
                                     : first->position == KEDGEPB__CERTIFICATE__POSITION__CA ? " CA"
                                                                                             : " intermediate");
@@ -352,6 +353,29 @@ static void print_certificates(struct paper *p, const Kedgepb__Overview *o)
         }
     }
     end_table(p, "Certificates that expire first");
+}
+
+static void print_old_ca_users(struct paper *p, const Kedgepb__Overview *o)
+{
+    static const char *const headings[] = {"member", "used by", "connections", "last seen", "CA"};
+    begin_table(p, headings, 5);
+    for (size_t i = 0; i < o->n_members; i++) {
+        const Kedgepb__Vitals *said = o->members[i]->said;
+        for (size_t u = 0; said != NULL && u < said->n_old_ca_users; u++) {
+            const Kedgepb__OldCaUser *user = said->old_ca_users[u];
+            const char **cells = row(p);
+            cells[0] = name_of(o->members[i]);
+            cells[1] = user->member ? "the member itself"
+                       : *user->host == '\0'
+                           ? "a client"
+                           : arena_printf(&p->arena, "%s on %s",
+                                          *user->common_name == '\0' ? "a client" : user->common_name, user->host);
+            cells[2] = user->member ? "" : arena_printf(&p->arena, "%" PRIu32, user->connections);
+            cells[3] = user->member || user->connections > 0 ? "now" : human_time(&p->arena, user->last_seen);
+            cells[4] = user->ca;
+        }
+    }
+    end_table(p, "Certificates from an older CA");
 }
 
 /* Paths and causes are too long for a table, so each gets a line. */
@@ -431,7 +455,7 @@ static void print_groups(struct paper *p, const Kedgepb__Overview *o)
         cells[3] = arena_printf(&p->arena, "%" PRIu64, o->groups[i]->writes);
         cells[4] = arena_printf(&p->arena, "%" PRIu64, o->groups[i]->reads);
     }
-    end_table(p, "What fills the store");
+    end_table(p, "Largest key prefixes");
 }
 
 static void print_clients(struct paper *p, const Kedgepb__Overview *o)
@@ -505,6 +529,7 @@ static void print_evidence(struct paper *p, const Kedgepb__Overview *o)
 {
     print_backups(p, o);
     print_certificates(p, o);
+    print_old_ca_users(p, o);
     print_repairs(p, o);
     print_stages(p, o);
     print_groups(p, o);

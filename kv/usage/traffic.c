@@ -13,6 +13,7 @@ struct group {
     struct keymap_node by_name;
     struct traffic_counts counts;
     uint64_t told_writes; /* writes that traffic_busiest has already counted */
+    uint64_t told_bytes;  /* the same for traffic_heaviest */
     size_t place;         /* in traffic.groups */
     bool direct;          /* see traffic_group */
     uint8_t name[];
@@ -157,6 +158,22 @@ struct bytes traffic_busiest(struct traffic *traffic, uint64_t *writes)
         }
     }
     return busiest;
+}
+
+struct bytes traffic_heaviest(struct traffic *traffic)
+{
+    struct bytes heaviest = {0};
+    uint64_t most = 0;
+    for (size_t i = 0; traffic != NULL && i < traffic->count; i++) {
+        struct group *group = traffic->groups[i];
+        uint64_t fresh = group->counts.written_bytes - group->told_bytes;
+        group->told_bytes = group->counts.written_bytes;
+        if (fresh > most) {
+            most = fresh;
+            heaviest = bytes_of(group->name, group->by_name.key_len);
+        }
+    }
+    return heaviest;
 }
 
 static bool matches(const struct group *group, struct bytes prefix, bool direct)

@@ -28,6 +28,8 @@ bool traffic_of(const struct traffic *traffic, struct bytes prefix, bool direct,
 /* The group with the most writes since the last call, and their number; empty if there were none. The name is valid
  * until the next read or write is counted. */
 struct bytes traffic_busiest(struct traffic *traffic, uint64_t *writes);
+/* The same for the group with the most bytes written since the last call. */
+struct bytes traffic_heaviest(struct traffic *traffic);
 
 /* A key's group: its first `skip` bytes plus the next `parts` path segments; parts 0 = the default described above. If
  * the key has fewer segments, the group ends at its last slash, and *direct is set: the key is in no subgroup. */

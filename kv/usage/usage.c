@@ -2,6 +2,7 @@
  * range, so a group costs two searches regardless of its size. */
 #include "kv/kv_impl.h"
 #include "kv/usage/traffic.h"
+#include "kv/usage/volume.h"
 
 /* Keys directly in a group must be visited one by one. This limits how many in one step. */
 #define DIRECT_KEYS 1000
@@ -80,6 +81,17 @@ bool kv_usage_next(struct kv *kv, struct kv_usage *usage, struct kv_group *out)
 struct bytes kv_busiest(struct kv *kv, uint64_t *writes)
 {
     return traffic_busiest(kv->config.traffic, writes);
+}
+
+struct bytes kv_heaviest(struct kv *kv)
+{
+    return traffic_heaviest(kv->config.traffic);
+}
+
+uint64_t kv_live_bytes(struct kv *kv)
+{
+    const struct index_range all = {bytes_of("", 1), bytes_of("", 1)};
+    return index_measure(kv->index, &all).bytes;
 }
 
 bool kv_traffic(const struct kv *kv, struct bytes prefix, bool direct, struct traffic_counts *out)

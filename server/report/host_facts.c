@@ -1,6 +1,8 @@
 /* Adds to a member's health stats what only the server knows. */
 #include "server/report/host_facts.h"
 
+#include "core/health/flood.h"
+
 /* The transport has no entry for a member whose URLs it cannot use. */
 static bool lacks_tls_for(const struct peers *peers, uint64_t id)
 {
@@ -39,6 +41,9 @@ static void complete(struct vitals_host *host, Kedgepb__Vitals *vitals, struct a
     vitals->cluster_name = arena_printf(arena, "%s", facts->peers->member->config->cluster_name);
     vitals->backups = backup_report(&facts->backups, arena);
     cert_expiry_report(facts->expiry, vitals, arena);
+    trust_report(&facts->trust, vitals, arena);
+    refusals_report(facts->refusals, loop_now_ms(facts->peers->member->loop), vitals, arena);
+    disk_space_report(&facts->disks, vitals, arena);
     for (size_t i = 0; i < vitals->n_links; i++) {
         if (!vitals->links[i]->reached) {
             explain_link(facts->peers, vitals->links[i], arena);
@@ -46,10 +51,31 @@ static void complete(struct vitals_host *host, Kedgepb__Vitals *vitals, struct a
     }
 }
 
-void host_facts_start(struct host_facts *facts, struct vitals *vitals, struct peers *peers, struct backup *backup,
-                      struct cert_expiry *expiry)
+static void print_metrics(struct metrics_source *source, struct buffer *out)
 {
-    *facts = (struct host_facts){.host.complete = complete, .peers = peers, .expiry = expiry};
+    const struct host_facts *facts = container_of(source, struct host_facts, metrics);
+    struct arena arena = {0};
+    const struct kv_stats kv = kv_stats(core_kv(facts->vitals->core));
+    const Kedgepb__Flood *flood = vitals_flood(facts->vitals, &arena);
+    refusals_metrics(facts->refusals, out);
+    disk_space_metrics(&facts->disks, out);
+    metrics_gauge(out, "kedge_quota_flood_seconds_left",
+                  "During a flood of writes, the time until the database reaches its quota; otherwise 0.",
+                  flood_kind_of(flood, kv.size_bytes, kv.quota_bytes) == FLOOD_NONE ? 0 : (double)flood->full_in_s);
+    arena_free(&arena);
+}
+
+void host_facts_start(struct host_facts *facts, struct vitals *vitals, struct peers *peers, struct backup *backup,
+                      struct cert_expiry *expiry, const struct certificates *certificates)
+{
+    *facts = (struct host_facts){.host.complete = complete,
+                                 .peers = peers,
+                                 .expiry = expiry,
+                                 .vitals = vitals,
+                                 .refusals = &certificates->refusals,
+                                 .metrics.print = print_metrics};
+    trust_start(&facts->trust, peers->member->loop, certificates, peers->tls);
+    disk_space_start(&facts->disks, peers->member);
     backup_report_start(&facts->backups, backup);
     vitals->host = &facts->host;
     peers->vitals = vitals;

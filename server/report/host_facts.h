@@ -1,5 +1,5 @@
-/* Completes a member's health stats with what only the server knows: its certificates, its backups, why its peers
- * cannot be reached, and the cluster's name.
+/* Completes a member's health stats with what only the server knows: its certificates, its backups, its free disk
+ * space, which clients it refuses, why its peers cannot be reached, and the cluster's name.
  *
  * Thread: the event loop. */
 #ifndef SERVER_REPORT_HOST_FACTS_H
@@ -8,17 +8,24 @@
 #include "core/health/vitals.h"
 #include "server/backup/backup_report.h"
 #include "server/cluster/peers.h"
+#include "server/report/disk_space.h"
 #include "server/security/cert_expiry.h"
+#include "server/security/trust.h"
 
 struct host_facts {
     struct vitals_host host;
     struct peers *peers;
     struct cert_expiry *expiry;
     struct backup_report_cache backups;
+    const struct vitals *vitals;
+    const struct refusals *refusals;
+    struct trust trust;
+    struct disk_space disks;
+    struct metrics_source metrics; /* of refused clients, disk space and floods */
 };
 
 /* Call after peers_start, backup_start and cert_expiry_start. */
 void host_facts_start(struct host_facts *facts, struct vitals *vitals, struct peers *peers, struct backup *backup,
-                      struct cert_expiry *expiry);
+                      struct cert_expiry *expiry, const struct certificates *certificates);
 
 #endif

@@ -26,6 +26,11 @@ static uint64_t damaged_bytes(const char *parent)
     return bytes;
 }
 
+static bool is_planned(const struct repair_record *record)
+{
+    return record->kind == REPAIR_REPLACE && strcmp(record->cause, REPAIR_CAUSE_PLANNED) == 0;
+}
+
 static void summarize(const struct repair_log *log, struct repair_summary *out)
 {
     struct repair_history history;
@@ -36,6 +41,7 @@ static void summarize(const struct repair_log *log, struct repair_summary *out)
     for (size_t i = 0; i < history.count; i++) {
         out->last = history.records[i];
         out->counts[out->last.kind][out->last.state]++;
+        out->last_unplanned_ms = is_planned(&out->last) ? out->last_unplanned_ms : out->last.time_ms;
     }
     repair_history_free(&history);
 }
@@ -95,6 +101,7 @@ Kedgepb__Repair *repair_report_last(const struct repair_report *report, uint64_t
     repair->time = last->time_ms / 1000;
     repair->kind = arena_printf(arena, "%s", repair_kind_name(last->kind));
     repair->state = arena_printf(arena, "%s", repair_state_name(last->state));
+    repair->planned = is_planned(last);
     repair->cause = arena_printf(arena, "%s", last->cause);
     if (*last->dir != '\0') {
         bool in_wal_dir = last->kind == REPAIR_WAL && report->log.wal_dir != NULL;
@@ -117,7 +124,7 @@ void repair_report_metrics(const struct repair_report *report, struct buffer *ou
             metrics_row(out, "kedge_repairs_total", labels, (double)summary->counts[kind][state]);
         }
     }
-    int64_t last_s = summary->last.time_ms / 1000;
+    int64_t last_s = summary->last_unplanned_ms / 1000;
     metrics_gauge(out, "kedge_repair_last_timestamp_seconds",
                   "When a repair last began, finished or was declined; 0 if none has.", (double)last_s);
     metrics_gauge(out, "kedge_repair_damaged_bytes", "The size of the files that repairs have set aside.",

@@ -12,6 +12,7 @@
 struct repair_summary {
     uint64_t counts[REPAIR_KINDS][REPAIR_STATES];
     struct repair_record last; /* time_ms is 0 if there is none */
+    int64_t last_unplanned_ms; /* leaves out the replacements that an operator ordered */
     uint64_t damaged_bytes;
     bool within_limit; /* the rate limit allows a repair of the database */
 };

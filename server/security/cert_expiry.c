@@ -5,7 +5,7 @@
 #include "core/health/vitals.h"
 #include <time.h>
 
-#define REFRESH_MS 60000
+#define CHECK_MS 60000
 #define DAY_S 86400
 #define WARN_DAYS 30
 
@@ -45,21 +45,10 @@ static void warn(struct cert_use *use, const struct tls_certificate *certificate
              log_int("days-left", left / DAY_S), log_time("expires", certificate->not_after * 1000000));
 }
 
-static void refresh(struct loop_work *work)
+static void due(struct loop_timer *timer)
 {
-    struct cert_expiry *expiry = container_of(work, struct cert_expiry, work);
-    for (size_t i = 0; i < CERT_USES; i++) {
-        if (expiry->uses[i].tls != NULL) {
-            tls_refresh(expiry->uses[i].tls);
-        }
-    }
-}
-
-static void refreshed(struct loop_work *work)
-{
-    struct cert_expiry *expiry = container_of(work, struct cert_expiry, work);
+    struct cert_expiry *expiry = container_of(timer, struct cert_expiry, timer);
     struct arena arena = {0};
-    expiry->refreshing = false;
     for (size_t i = 0; i < CERT_USES; i++) {
         const struct tls_certificate *first = earliest(&expiry->uses[i], NULL, &arena);
         if (first != NULL) {
@@ -67,24 +56,7 @@ static void refreshed(struct loop_work *work)
         }
     }
     arena_free(&arena);
-    loop_timer_set(expiry->loop, &expiry->timer, loop_now_ms(expiry->loop) + REFRESH_MS);
-}
-
-static void start_refresh(struct cert_expiry *expiry)
-{
-    bool any = false;
-    for (size_t i = 0; i < CERT_USES; i++) {
-        any |= expiry->uses[i].tls != NULL;
-    }
-    if (any && !expiry->refreshing) {
-        expiry->refreshing = true;
-        loop_work_start(expiry->loop, &expiry->work);
-    }
-}
-
-static void due(struct loop_timer *timer)
-{
-    start_refresh(container_of(timer, struct cert_expiry, timer));
+    loop_timer_set(expiry->loop, &expiry->timer, loop_now_ms(expiry->loop) + CHECK_MS);
 }
 
 /* --- metrics and health stats ------------------------------------------------------------------------------------- */
@@ -144,7 +116,6 @@ void cert_expiry_report(struct cert_expiry *expiry, Kedgepb__Vitals *vitals, str
             vitals->certificates[vitals->n_certificates++] = message_of(&lists[use][i], use, arena);
         }
     }
-    start_refresh(expiry);
 }
 
 void cert_expiry_start(struct cert_expiry *expiry, struct loop *loop, const struct certificates *certificates,
@@ -152,10 +123,9 @@ void cert_expiry_start(struct cert_expiry *expiry, struct loop *loop, const stru
 {
     /* Without --peer-client-cert-file, connections to peers use the same files as the peer port. */
     bool distinct = *config->peer_tls.client_cert_file != '\0' || certificates->members == NULL;
-    *expiry = (struct cert_expiry){
-        .loop = loop, .timer.fire = due, .work = {.run = refresh, .done = refreshed}, .metrics.print = print};
+    *expiry = (struct cert_expiry){.loop = loop, .timer.fire = due, .metrics.print = print};
     expiry->uses[CERT_USE_CLIENT].tls = certificates->clients != NULL ? certificates->clients : certificates->metrics;
     expiry->uses[CERT_USE_PEER].tls = certificates->members;
     expiry->uses[CERT_USE_PEER_CLIENT].tls = distinct ? to_members : NULL;
-    start_refresh(expiry);
+    due(&expiry->timer);
 }

@@ -1,5 +1,5 @@
 /* Reports when this member's certificates expire: in its health stats, on /metrics, and in the log once a day during
- * the last month. Another thread checks the files every minute, so that an idle server notices a renewal too.
+ * the last month. trust.h reloads the files.
  *
  * Thread: the event loop. */
 #ifndef SERVER_SECURITY_CERT_EXPIRY_H
@@ -19,8 +19,6 @@ struct cert_use {
 struct cert_expiry {
     struct loop *loop;
     struct loop_timer timer;
-    struct loop_work work;
-    bool refreshing;
     struct metrics_source metrics;
     struct cert_use uses[CERT_USES];
 };
@@ -28,7 +26,7 @@ struct cert_expiry {
 /* expiry must live as long as the loop. to_members is the context for connections to peers, or NULL. */
 void cert_expiry_start(struct cert_expiry *expiry, struct loop *loop, const struct certificates *certificates,
                        struct tls *to_members, const struct config *config);
-/* Lists the loaded certificates, and starts a check of the files for the next caller. */
+/* Lists the loaded certificates. */
 void cert_expiry_report(struct cert_expiry *expiry, Kedgepb__Vitals *vitals, struct arena *arena);
 
 #endif

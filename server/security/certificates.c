@@ -23,13 +23,13 @@ static enum log_level level_of(const struct tls_rejection *rejection)
 
 static void client_rejected(void *owner, const struct tls_rejection *rejection)
 {
-    (void)owner;
+    refusals_add(owner, REFUSAL_CLIENT, rejection, loop_now_ms(rejection->connection->loop));
     tell(level_of(rejection), "rejected connection on client endpoint", rejection);
 }
 
 static void member_rejected(void *owner, const struct tls_rejection *rejection)
 {
-    (void)owner;
+    refusals_add(owner, REFUSAL_PEER, rejection, loop_now_ms(rejection->connection->loop));
     tell(level_of(rejection), "rejected connection on peer endpoint", rejection);
 }
 
@@ -99,26 +99,29 @@ static bool any_twins(const struct url_list *urls)
     return false;
 }
 
-static struct tls_options server_options(const struct config *c, const struct config_tls *tls)
+static struct tls_options server_options(const struct config *c, const struct config_tls *tls,
+                                         struct refusals *refusals)
 {
     struct tls_options options = options_of(c, tls);
     options.server = true;
     options.verify = tls->cert_auth || *tls->trusted_ca_file != '\0';
     options.on_rejected = tls == &c->peer_tls ? member_rejected : client_rejected;
+    options.owner = refusals;
     return options;
 }
 
-static struct tls *make_server(const struct config *c, const struct config_tls *tls, bool match_address)
+static struct tls *make_server(const struct config *c, const struct config_tls *tls, bool match_address,
+                               struct refusals *refusals)
 {
-    struct tls_options options = server_options(c, tls);
+    struct tls_options options = server_options(c, tls, refusals);
     options.match_address = match_address && options.verify && !tls->skip_san_verification;
     options.http2 = !match_address; /* the peer and metrics ports speak only HTTP/1.1 */
     return make(&options);
 }
 
-static struct tls *make_server_or_plain(const struct config *c)
+static struct tls *make_server_or_plain(const struct config *c, struct refusals *refusals)
 {
-    struct tls_options options = server_options(c, &c->client_tls);
+    struct tls_options options = server_options(c, &c->client_tls, refusals);
     options.plain_too = options.http2 = true;
     return make(&options);
 }
@@ -148,17 +151,17 @@ void certificates_open(struct certificates *certificates, struct config *c)
     auto_tls_prepare(c);
     if (any_of(&c->listen_peer_urls, URL_HTTPS)) {
         tell_start(c, &c->peer_tls, "starting with peer TLS");
-        certificates->members = make_server(c, &c->peer_tls, true);
+        certificates->members = make_server(c, &c->peer_tls, true, &certificates->refusals);
     }
     if (any_of(clients, URL_HTTPS) || any_of(clients, URL_UNIXS) || any_of(&c->listen_client_http_urls, URL_HTTPS)) {
         tell_start(c, &c->client_tls, "starting with client TLS");
-        certificates->clients = make_server(c, &c->client_tls, false);
+        certificates->clients = make_server(c, &c->client_tls, false, &certificates->refusals);
     }
     if (any_twins(clients)) {
-        certificates->clients_or_plain = make_server_or_plain(c);
+        certificates->clients_or_plain = make_server_or_plain(c, &certificates->refusals);
     }
     if (any_of(&c->listen_metrics_urls, URL_HTTPS)) {
-        certificates->metrics = make_server(c, &c->client_tls, true);
+        certificates->metrics = make_server(c, &c->client_tls, true, &certificates->refusals);
     }
 }
 

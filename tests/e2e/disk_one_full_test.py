@@ -14,7 +14,9 @@ import filler
 import programs
 import tally
 from cluster import Cluster, Stubs, put
+from findings import wait_for_finding
 from gateway import b64, call, post, token_of
+from metrics_page import Page, metric
 from ports import free_port
 from tally import check, check_equal, until, wait_for
 
@@ -73,11 +75,17 @@ def check_clients_move(cluster, small):
 def test_a_follower_with_a_full_disk_stops_nobody(cluster, small, others):
     lead(cluster, others[0])
     small_id = status(small).header.member_id
+    filler.leave(folder, 50_000_000)
+    wait_for("the metric of free space", lambda: Page(small).value("kedge_disk_free_bytes", dir="data") < 60_000_000, pause=0.2)
+    wait_for_finding(others[0], "disk-low")
+    check_equal("kedge_disk_full", metric(small, "kedge_disk_full"), 0)
+    os.unlink(os.path.join(folder, "filler"))
     filler.leave(folder, 0)
     for i in range(30):
         put(others[i % 2], b"k%d" % i, bytes(1000000))
     check_equal("alarms", alarms(others[0]), [])
     wait_for("its own status", lambda: b"no space left on this member's disk" in errors(small), 10)
+    check_equal("kedge_disk_full", [metric(member, "kedge_disk_full") for member in (small, others[0])], [1, 0])
     check(b"memberID:%d no space left on its disk" % small_id in errors(others[0]), "the leader doesn't say whose disk it is")
     check("it stands aside" in small.output(1000), "its log doesn't say so")
     try:

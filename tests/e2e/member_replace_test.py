@@ -12,6 +12,7 @@ import signal
 import programs
 import tally
 from cluster import Cluster
+from metrics_page import Page
 from tally import check, check_equal
 
 
@@ -142,6 +143,16 @@ def test_force_replaces_the_leader_through_its_own_endpoint_and_another_client_m
     check(result.status == 0 and "promoted in" in result.out, result)
 
 
+def test_a_planned_replacement_is_no_repair(cluster):
+    member = next(each for each in cluster.members if each is not cluster.leader())
+    member.kill()
+    tally.wait_for("the replacement", lambda: ctl(cluster, "member", "replace", member.name, "--no-wait", "--force").status == 0, pause=0.5)
+    member.start()
+    tally.wait_for("its record", lambda: Page(member).value("kedge_repairs_total", kind="replace", outcome="finished") == 1, pause=0.2)
+    check_equal("the time that MemberRepaired reads", Page(member).value("kedge_repair_last_timestamp_seconds"), 0)
+    check("repaired in the last" not in ctl(cluster, "status").out, "status reports a repair")
+
+
 def test_auto_promote_adds_a_voter(cluster):
     refused(cluster, "only voting member", "replace", "m1", "--force")
     new = cluster.joining()
@@ -179,6 +190,7 @@ on_cluster(3, [test_bad_requests_change_nothing, test_a_failed_member_is_replace
                test_a_run_that_only_removed_the_member_continues_with_its_peer_urls])
 # With self-repair, the removed member may rejoin before the test can act.
 on_cluster(2, [test_force_replaces_the_leader_through_its_own_endpoint_and_another_client_may_promote], "--self-heal=off")
+on_cluster(3, [test_a_planned_replacement_is_no_repair])
 on_cluster(1, [test_auto_promote_adds_a_voter])
 on_cluster(1, [test_auto_promote_works_with_authentication], "--snapshot-count=3", "--snapshot-catchup-entries=1")
 if programs.is_there(programs.ETCD):

@@ -173,6 +173,7 @@ struct tls *tls_new(const struct tls_options *options, char **reason)
     copy_options(tls, options);
     tls->users = 1;
     tls_steps_init(tls);
+    list_init(&tls->trusted);
     pthread_mutex_init(&tls->lock, NULL);
     pthread_mutex_init(&tls->inventory_lock, NULL);
     changed(tls, tls->stamps);

@@ -23,6 +23,8 @@ struct tls_rejection {
     const char *server_name; /* the client's SNI name; "" = none */
     const char *error;
     enum net_failure kind;
+    bool no_certificate; /* the client sent none, although one is required */
+    bool http2;          /* the two sides had agreed on HTTP/2 */
     /* The SANs of the peer's certificate, NULL-terminated. Both are NULL if it sent no valid chain. */
     const char *const *addresses, *const *names;
 };
@@ -54,16 +56,39 @@ struct tls *tls_new(const struct tls_options *options, char **reason);
 /* Reloads the files if they have changed. It blocks, so do not call it on an event loop. */
 void tls_refresh(struct tls *tls);
 
+/* Identifies a CA by its key, so that it stays the same CA when its certificate is extended. */
+struct tls_key_id {
+    uint8_t digest[32];
+};
+
 struct tls_certificate {
     enum tls_position { TLS_LEAF, TLS_INTERMEDIATE, TLS_CA } position;
     const char *subject, *issuer, *file;
     int64_t not_before, not_after; /* seconds since 1970 */
     /* A CA that did not sign this context's chain, next to a CA that is valid for longer. Rotations leave these. */
     bool superseded;
+    bool in_chain; /* a CA that this context's own certificate depends on */
+    bool old;      /* a CA next to another one whose validity starts later */
+    struct tls_key_id key;
 };
 /* Copies the descriptions of the loaded certificates into the arena: the chain, then the CAs of ca_file. Never blocks
  * on a file, so any thread may call it. */
 struct tls_certificate *tls_certificates(struct tls *tls, struct arena *arena, size_t *count);
+
+enum { TLS_CA_USERS = 32 };
+/* The clients on one host that have the same common name and the same CA. */
+struct tls_ca_user {
+    const char *ca, *host, *common_name; /* common_name is the client's own text */
+    size_t connections;                  /* open now */
+    int64_t seen_s;                      /* when it was last connected, in seconds since 1970 */
+};
+/* A server's clients whose certificates come from an old CA: first those that are connected, then those whose latest
+ * handshake used one. At most TLS_CA_USERS, in the arena. */
+struct tls_ca_user *tls_old_ca_users(struct tls *tls, struct arena *arena, size_t *count);
+/* Closes up to `most` connections that were verified with a CA that ca_file no longer has. Returns their number. */
+size_t tls_close_untrusted(struct tls *tls, size_t most);
+/* The length of the host in a connection's `peer`. */
+int tls_host_length(const char *peer);
 
 /* NULL is allowed. Existing connections keep working. */
 void tls_free(struct tls *tls);

@@ -19,6 +19,7 @@ struct search {
     int signature_checks;
     int64_t comparisons_left;
     bool found;
+    const X509 *anchor;   /* of the chain that was found */
     const char *rejected; /* why a chain that reached a trusted certificate is not valid */
 };
 
@@ -106,6 +107,7 @@ static void check_chain(struct search *s)
     }
     error = tls_constraints_error(s->arena, s->chain, s->count, &s->comparisons_left);
     s->found = error == NULL;
+    s->anchor = s->chain[s->count - 1];
     if (error != NULL) {
         s->rejected = arena_printf(
             s->arena, "a root or intermediate certificate is not authorized to sign for this name: %s", error);
@@ -302,5 +304,5 @@ struct tls_chain_error tls_chain_verify(struct arena *arena, X509_STORE_CTX *sto
         error = extend(&s);
         sk_X509_free(s.intermediates);
     }
-    return s.found ? invalid(NULL) : s.rejected != NULL ? invalid(s.rejected) : error;
+    return s.found ? (struct tls_chain_error){.anchor = s.anchor} : s.rejected != NULL ? invalid(s.rejected) : error;
 }

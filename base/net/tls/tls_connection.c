@@ -43,6 +43,7 @@ struct tls_connection {
     struct loop_timer silence;
     struct tls_verify_result diagnosis;
     struct bytes common_name; /* from the peer's certificate */
+    struct tls_trust trust;
 };
 
 /* --- records ------------------------------------------------------------------------------------------------------ */
@@ -237,12 +238,19 @@ static void tell_rejected(struct tls_connection *t)
     const char *name = t->ssl == NULL ? NULL : SSL_get_servername(t->ssl, TLSEXT_NAMETYPE_host_name);
     const X509 *shown = t->diagnosis.shown;
     struct arena arena = {0};
+    const unsigned char *protocol = NULL;
+    unsigned protocol_len = 0;
+    if (t->ssl != NULL) {
+        SSL_get0_alpn_selected(t->ssl, &protocol, &protocol_len);
+    }
     if (o->on_rejected != NULL) {
         o->on_rejected(o->owner,
                        &(struct tls_rejection){.connection = t->connection,
                                                .server_name = name == NULL ? "" : name,
                                                .error = t->diagnosis.failure,
                                                .kind = t->diagnosis.kind,
+                                               .no_certificate = t->diagnosis.no_certificate,
+                                               .http2 = bytes_equal(bytes_of(protocol, protocol_len), bytes_str("h2")),
                                                .addresses = shown == NULL ? NULL : tls_names(&arena, shown, true),
                                                .names = shown == NULL ? NULL : tls_names(&arena, shown, false)});
     }
@@ -272,6 +280,7 @@ static void go_on(struct tls_connection *t)
         loop_timer_stop(t->connection->loop, &t->silence);
         tls_step_rest(t->tls, t->connection->loop, &t->step, false);
         t->connection->common_name = t->common_name;
+        tls_trust_add(t->tls, &t->trust, t->connection, &t->diagnosis.ca);
         forget_sides(&t->diagnosis);
         if (t->in.len == 0) {
             buffer_free(&t->early);
@@ -360,6 +369,7 @@ static void tls_close(struct connection *connection)
         SSL_shutdown(t->ssl);
         ERR_clear_error();
     }
+    list_remove(&t->trust.node);
     connection->transport_state = NULL;
     connection->common_name = (struct bytes){0};
     t->connection = NULL;
@@ -526,6 +536,7 @@ void tls_start(struct tls *tls, struct connection *connection, const char *host)
         size_t len = strchr(host, ':') != NULL ? strcspn(host, "%") : strlen(host);
         t->diagnosis.host = mem_printf("%.*s", (int)len, host);
     }
+    list_init(&t->trust.node);
     t->diagnosis.tls = tls;
     t->again.fire = on_again;
     t->step.run = shake_hands;

@@ -32,6 +32,7 @@ static void add(struct tls_inventory *inventory, const X509 *certificate, enum t
                                  .file = file,
                                  .not_before = seconds_of(X509_get0_notBefore(certificate)),
                                  .not_after = seconds_of(X509_get0_notAfter(certificate))};
+    tls_key_id_of(certificate, &inventory->items[inventory->count - 1].key);
 }
 
 /* Follows the issuers' names from the leaf. The limit ends the walk at a self-signed certificate or in a cycle. */
@@ -53,15 +54,19 @@ static bool is_in_chain(const struct tls_inventory *inventory, const struct tls_
     return at == ca;
 }
 
-static void mark_superseded(struct tls_inventory *inventory, size_t first_ca)
+static void compare_cas(struct tls_inventory *inventory, size_t first_ca)
 {
     int64_t latest = 0;
+    const struct tls_certificate *newest = NULL;
     for (size_t i = first_ca; i < inventory->count; i++) {
         latest = inventory->items[i].not_after > latest ? inventory->items[i].not_after : latest;
+        newest = newest == NULL || inventory->items[i].not_before > newest->not_before ? &inventory->items[i] : newest;
     }
     for (size_t i = first_ca; i < inventory->count; i++) {
         struct tls_certificate *ca = &inventory->items[i];
-        ca->superseded = ca->not_after < latest && !is_in_chain(inventory, ca);
+        ca->in_chain = is_in_chain(inventory, ca);
+        ca->superseded = ca->not_after < latest && !ca->in_chain;
+        ca->old = ca->not_before < newest->not_before && memcmp(&ca->key, &newest->key, sizeof ca->key) != 0;
     }
 }
 
@@ -86,7 +91,7 @@ void tls_inventory_update(struct tls *tls, SSL_CTX *context)
     for (int i = 0; i < authorities; i++) {
         add(&fresh, sk_X509_value(cas, i), TLS_CA, o->ca_file);
     }
-    mark_superseded(&fresh, first_ca);
+    compare_cas(&fresh, first_ca);
     sk_X509_pop_free(cas, X509_free);
     ERR_clear_error();
 

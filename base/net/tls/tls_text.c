@@ -104,6 +104,7 @@ void tls_explain(SSL *ssl, struct tls_verify_result *diagnosis)
     const char *alert = reason > SSL_AD_REASON_OFFSET ? alert_text(reason - SSL_AD_REASON_OFFSET) : NULL;
     const char *own = own_text(reason);
     const char *text = ERR_reason_error_string(error);
+    diagnosis->no_certificate = reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE;
     if (reason == SSL_R_NO_SHARED_CIPHER) {
         refuse_suites(ssl, diagnosis);
     } else if (is_not_tls(reason)) {

@@ -46,6 +46,8 @@ static int check_chain(X509_STORE_CTX *store, bool server, struct tls_verify_res
                    : result == EXPIRED ? NET_FAILURE_EXPIRED
                                        : NET_FAILURE_CERTIFICATE,
                    TLS_UNVERIFIED "%s", error.text);
+    } else {
+        tls_key_id_of(error.anchor, &diagnosis->ca);
     }
     arena_free(&arena);
     return result;

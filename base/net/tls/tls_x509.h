@@ -52,6 +52,7 @@ bool tls_policies_valid(X509 *const *chain, size_t count, int64_t *budget);
 struct tls_chain_error {
     const char *text; /* NULL: no error */
     enum { TLS_CHAIN_INVALID, TLS_CHAIN_EXPIRED, TLS_CHAIN_UNKNOWN_CA } kind;
+    const X509 *anchor; /* without an error: the trusted certificate that ends the chain; the store owns it */
 };
 
 /* Searches for a valid chain from the store's leaf to one of its trusted certificates. usage is NID_client_auth or

@@ -56,8 +56,11 @@ static size_t add(struct page *p, struct row *rows, size_t count, const Kedgepb_
         row->members = text_list(p, row->members, text_member(p, member));
         row->last_member = member;
     }
-    if (strstr(arena_printf(p->arena, " %s,", row->uses), arena_printf(p->arena, " %s,", certificate->use)) == NULL) {
-        row->uses = text_list(p, row->uses, certificate->use);
+    const bool serves =
+        certificate->position != KEDGEPB__CERTIFICATE__POSITION__CA && strcmp(certificate->use, "client") == 0;
+    const char *use = serves ? "server" : certificate->use;
+    if (strstr(arena_printf(p->arena, " %s,", row->uses), arena_printf(p->arena, " %s,", use)) == NULL) {
+        row->uses = text_list(p, row->uses, use);
     }
     return count;
 }

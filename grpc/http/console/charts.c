@@ -66,13 +66,15 @@ static void print_value_axis(struct page *p, enum measure measure, double step)
     html(p, "<span>0</span></div>");
 }
 
+/* More than three labels would overlap where three charts share a row. */
 static void print_time_axis(struct page *p, size_t window_s)
 {
-    const size_t steps = window_s <= 120 ? 4 : 5;
+    const size_t steps = 2;
     html(p, "<div class=\"x\">");
     for (size_t i = steps; i > 0; i--) {
         const size_t ago_s = window_s * i / steps;
-        html(p, "<span>−%zu %s</span>", window_s <= 120 ? ago_s : ago_s / 60, window_s <= 120 ? "s" : "min");
+        html(p, "<span>−%s %s</span>", arena_printf(p->arena, "%g", (double)ago_s / (window_s <= 120 ? 1 : 60)),
+             window_s <= 120 ? "s" : "min");
     }
     html(p, "<span>now</span></div>");
 }

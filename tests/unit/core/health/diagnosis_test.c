@@ -82,8 +82,7 @@ static void test_what_is_wrong_has_a_sentence(void **state)
     c.flood.group = (ProtobufCBinaryData){.data = (uint8_t *)"/registry/x/", .len = 12};
     c.flood.writes_per_s = c.flood.new_keys_per_s = 950;
     c.flood.full_in_s = 600;
-    check(&c, false,
-          "/registry/x/ fills the store at 950 new keys per second: the quota will be reached in 11 minutes.");
+    check(&c, false, "/registry/x/ receives 950 new keys per second: the quota will be reached in 11 minutes.");
 
     c.flood.group = (ProtobufCBinaryData){.data = (uint8_t *)"/registry/x/", .len = 12};
     c.flood.writes_per_s = 9000;
@@ -173,8 +172,7 @@ static void test_names_are_escaped_or_hidden(void **state)
     /* A caller who may not see the prefix still learns of the flood. */
     c.flood.writes_per_s = c.flood.new_keys_per_s = 950;
     c.flood.full_in_s = 600;
-    check(&c, false,
-          "One key prefix fills the store at 950 new keys per second: the quota will be reached in 11 minutes.");
+    check(&c, false, "One key prefix receives 950 new keys per second: the quota will be reached in 11 minutes.");
 
     /* Peers hide the prefix, and the member that was asked knows it. */
     Kedgepb__Flood named = c.flood;

@@ -160,6 +160,26 @@ static void repair(size_t index, char *state)
     m[index].repair.time = NOW - 5;
 }
 
+static void refuse_client(size_t index, uint64_t handshakes, uint64_t span_ms)
+{
+    Kedgepb__RefusedClient **list = m[index].vitals.refused_clients = arena_alloc(&arena, sizeof(void *));
+    *list = vitals_new(&arena, RefusedClient, refused_client);
+    (*list)->host = "10.0.0.9";
+    (*list)->handshakes = handshakes;
+    (*list)->last_ms = 1000;
+    (*list)->first_ms = 1000 + span_ms;
+    m[index].vitals.n_refused_clients = 1;
+}
+
+static void give_disk(size_t index, uint64_t free_bytes)
+{
+    Kedgepb__Disk **list = m[index].vitals.disks = arena_alloc(&arena, sizeof(void *));
+    *list = vitals_new(&arena, Disk, disk);
+    (*list)->free_bytes = free_bytes;
+    (*list)->needed_bytes = 300000000;
+    m[index].vitals.n_disks = 1;
+}
+
 static void give_history(size_t index, uint64_t id, enum kv_lineage_origin origin, int64_t start_s, uint64_t keys)
 {
     static char *names[] = {"a", "b", "c", "d", "e"};
@@ -246,7 +266,7 @@ static const char *cause_connectivity(enum finding_kind kind)
     case FINDING_PEER_CERTIFICATE:
         lose(C, CAUSE(CERTIFICATE));
         m[A].link[C].error = "unknown CA";
-        return "warning/c c cannot connect to a and b because a peer certificate is refused (unknown CA).";
+        return "warning/c c cannot connect to a and b because a peer certificate is refused (a reports: unknown CA).";
     case FINDING_PEER_PROTOCOL:
         isolate(C, CAUSE(PROTOCOL));
         return "warning/c only one side uses TLS";
@@ -275,6 +295,10 @@ static const char *cause_connectivity(enum finding_kind kind)
         members[C].said = NULL;
         members[C].refused = "certificate has expired";
         return "warning/c c is running, but this client cannot connect: certificate has expired.";
+    case FINDING_CLIENTS_LOCKED_OUT:
+        refuse_client(A, 30, 20000);
+        refuse_client(C, 5, 5000);
+        return "warning/ac Clients on 10.0.0.9 cannot connect to a and c: 35 TLS handshakes failed";
     case FINDING_NETWORK_PARTITION:
         isolate(C, CAUSE(NO_RESPONSE));
         m[C].vitals.applied = 1;
@@ -316,6 +340,9 @@ static const char *cause_storage(enum finding_kind kind)
         m[C].vitals.disk_full = true;
         m[C].vitals.applied = 1;
         return "warning/c The disk is full on c";
+    case FINDING_DISK_LOW:
+        give_disk(C, 200000000);
+        return "warning/c The disk is almost full on c: c has 200 MB free for its data, and needs 300 MB.";
     case FINDING_REPAIR_DECLINED:
         repair(C, "declined");
         return "warning/c c declined to repair itself: bad checksum.";
@@ -329,7 +356,7 @@ static const char *cause_storage(enum finding_kind kind)
     case FINDING_QUOTA_FLOOD:
         m[A].flood.writes_per_s = 50;
         m[A].flood.full_in_s = 250;
-        return "warning/a at 50 writes per second: the quota will be reached in 5 minutes.";
+        return "warning/a receives 50 writes per second: the quota will be reached in 5 minutes.";
     case FINDING_QUOTA_NEAR:
         m[A].vitals.size = m[B].vitals.size = 1700000000;
         m[A].growth.full_in_s = DAY;
@@ -466,21 +493,23 @@ static void test_the_guide_has_every_kind_and_alert(void **state)
 {
     (void)state;
     const char *guide = read_text("docs/guides/troubleshooting.md");
+    const char *reference = read_text("docs/reference/findings.md");
     for (enum finding_kind kind = 0; kind < FINDING_KIND_COUNT; kind++) {
         const struct finding_kind_info *info = &finding_kinds[kind];
         const char *severity = info->severity == KEDGEPB__SEVERITY__CRITICAL ? "critical" : "warning";
-        const char *row = strstr(guide, arena_printf(&arena, "\n| `%s` | %s", info->name, severity));
-        const char *link = row == NULL ? NULL : strstr(row, arena_printf(&arena, "(#%s)", info->anchor));
+        const char *row = strstr(reference, arena_printf(&arena, "\n| `%s` | %s", info->name, severity));
+        const char *link =
+            row == NULL ? NULL : strstr(row, arena_printf(&arena, "troubleshooting.md#%s)", info->anchor));
         if (link == NULL || link > strchr(row + 1, '\n') || !has_anchor(guide, info->anchor)) {
-            fail_msg("the guide lacks the row or the entry of %s", info->name);
+            fail_msg("the docs lack the row or the entry of %s", info->name);
         }
     }
     const char *alerts = read_text("deploy/observability/alerts.yaml");
     for (const char *at = strstr(alerts, "- alert: "); at != NULL; at = strstr(at, "- alert: ")) {
         at += strlen("- alert: ");
         const char *name = arena_printf(&arena, "`%.*s`", (int)strcspn(at, "\n"), at);
-        if (strstr(guide, name) == NULL) {
-            fail_msg("the guide lacks the alert %s", name);
+        if (strstr(reference, name) == NULL) {
+            fail_msg("the reference lacks the alert %s", name);
         }
     }
 }
@@ -583,12 +612,60 @@ static void test_nobody_is_told_to_start_a_running_member(void **state)
     expect("client-refused/critical/abc", "a, b and c are running");
 }
 
+static void test_stray_handshakes_and_enough_space_are_healthy(void **state)
+{
+    (void)state;
+    refuse_client(A, 4, 100000);
+    refuse_client(B, 500, 4000);
+    give_disk(C, 300000000);
+    expect("", "Healthy.");
+    give_disk(C, 0);
+    m[C].vitals.disk_full = true;
+    expect("disk-full/warning/c", "The disk is full on c");
+}
+
+static void test_few_large_objects_are_a_flood_but_their_history_is_not(void **state)
+{
+    (void)state;
+    for (int grows = 0; grows <= 1; grows++) {
+        m[A].flood.writes_per_s = 40;
+        m[A].flood.group = (ProtobufCBinaryData){.data = (uint8_t *)"/leases/", .len = 8};
+        m[B].flood.heaviest_group = (ProtobufCBinaryData){.data = (uint8_t *)"/reports/", .len = 9};
+        m[A].flood.full_in_s = 1200;
+        m[A].flood.new_bytes_per_s = grows ? 1600000 : 2000;
+        expect(grows ? "quota-flood/warning/a" : "",
+               grows ? "/reports/ receives 1.6 MB of new data per second: the quota will be reached in 21"
+                     : "Healthy.");
+    }
+}
+
+static void test_sentences_name_the_right_thing(void **state)
+{
+    (void)state;
+    cut(A, C, CAUSE(NO_RESPONSE));
+    m[C].link[A].error = "dial a:2380";
+    expect("network-partition/warning/ac", "a cannot reach c (c reports: dial a:2380).");
+    cut(A, C, CAUSE(NO_RESPONSE));
+    m[C].link[A].error = "dial a:2380";
+    m[A].link[C].error = "dial c:2380";
+    expect("network-partition/warning/ac", "a cannot reach c (dial c:2380).");
+    m[C].certificate[LEAF].use = "client";
+    m[C].certificate[LEAF].not_after = NOW + 9 * DAY;
+    expect("certificate-expiring/warning/c", "The server certificate of c expires");
+    m[C].syncs.ms = 4000;
+    m[C].syncs.normal_ms = 1320;
+    expect("slow-disk/warning/c", "(normally 1320 ms)");
+    repair(C, "finished");
+    m[C].repair.planned = true;
+    expect("", "Healthy.");
+}
+
 static void test_planned_states_are_no_findings(void **state)
 {
     (void)state;
     lose(C, CAUSE(NAME_LOOKUP));
     m[A].link[C].restarting = true;
-    expect("", "c is restarting.");
+    expect("", "c was stopped cleanly and is not back yet.");
     isolate(C, CAUSE(UNKNOWN));
     m[C].vitals.uptime_ms = m[C].vitals.leader_ms = 2000;
     expect("", "c is starting.");
@@ -688,7 +765,7 @@ static void test_gates(void **state)
     m[C].vitals.applied -= 2000;
     expect_gates(false, A, false, "c is 2000 entries behind");
     m[B].link[C].restarting = true;
-    expect_gates(false, A, false, "c is restarting");
+    expect_gates(false, A, false, "c is stopped");
     m[C].vitals.disk_full = true;
     expect_gates(true, A, false, "c has a full disk");
     m[C].syncs.waiting_ms = 4000;
@@ -737,6 +814,9 @@ int main(void)
         cmocka_unit_test_setup(test_all_findings_are_reported_most_severe_first, set_up),
         cmocka_unit_test_setup(test_nobody_is_told_to_start_a_running_member, set_up),
         cmocka_unit_test_setup(test_planned_states_are_no_findings, set_up),
+        cmocka_unit_test_setup(test_stray_handshakes_and_enough_space_are_healthy, set_up),
+        cmocka_unit_test_setup(test_few_large_objects_are_a_flood_but_their_history_is_not, set_up),
+        cmocka_unit_test_setup(test_sentences_name_the_right_thing, set_up),
         cmocka_unit_test_setup(test_past_problems_are_no_findings, set_up),
         cmocka_unit_test_setup(test_a_restricted_viewer_sees_the_finding_without_the_bucket, set_up),
         cmocka_unit_test_setup(test_gates, set_up),

@@ -1,0 +1,190 @@
+/* Moves the directory of `kedgeutl init` through the stages of a CA rotation. */
+#include "cmd/kedgeutl/init_rotation.h"
+
+#include "base/os/atomic_file.h"
+#include "base/text/shell.h"
+#include <dirent.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define RETIRED "retired-"
+
+const char *init_stage_name(enum init_stage stage)
+{
+    static const char *const names[] = {"", "trust", "clients", "members", "drop"};
+    return names[stage];
+}
+
+enum init_stage init_stage_parse(const char *name)
+{
+    enum init_stage stage = INIT_STAGE_DROP;
+    while (stage != INIT_STAGE_NONE && strcmp(name, init_stage_name(stage)) != 0) {
+        stage--;
+    }
+    return stage;
+}
+
+static const char *path_of(const struct init_rotation *r, const char *name)
+{
+    return arena_printf(r->arena, "%s/%s", r->root, name);
+}
+
+static const char *new_ca_path(const struct init_rotation *r, enum init_stage stage)
+{
+    return arena_printf(r->arena, "%s/new-ca-%s", r->root, init_stage_name(stage));
+}
+
+static const char *command_for(const struct init_rotation *r, enum init_stage stage)
+{
+    return arena_printf(r->arena, "kedgeutl init %s --rotate-ca %s", shell_quote(r->arena, r->root),
+                        init_stage_name(stage));
+}
+
+/* --- the CAs of a stage ------------------------------------------------------------------------------------------- */
+
+static void set_stage(struct init_rotation *r, enum init_stage stage)
+{
+    r->stage = stage;
+    r->old.also_trusted = stage == INIT_STAGE_NONE ? NULL : r->next.certificate;
+    r->next.also_trusted = stage == INIT_STAGE_DROP ? NULL : r->old.certificate;
+}
+
+const char *init_rotation_load(struct init_rotation *r)
+{
+    enum init_stage found = INIT_STAGE_NONE;
+    for (enum init_stage stage = INIT_STAGE_TRUST; stage <= INIT_STAGE_DROP; stage++) {
+        if (access(new_ca_path(r, stage), F_OK) != 0) {
+            continue;
+        }
+        if (found != INIT_STAGE_NONE) {
+            return arena_printf(r->arena, "both %s and %s exist; move away the one that is not part of this rotation",
+                                new_ca_path(r, found), new_ca_path(r, stage));
+        }
+        found = stage;
+    }
+    r->next.days = r->old.days;
+    const char *error = found == INIT_STAGE_DROP ? NULL : init_ca_load(&r->old, r->arena, path_of(r, "ca"));
+    if (error == NULL && found != INIT_STAGE_NONE) {
+        error = init_ca_load(&r->next, r->arena, new_ca_path(r, found));
+    }
+    set_stage(r, found);
+    return error;
+}
+
+void init_rotation_free(struct init_rotation *r)
+{
+    init_ca_free(&r->old);
+    init_ca_free(&r->next);
+}
+
+const struct init_ca *init_rotation_member_ca(const struct init_rotation *r)
+{
+    return r->stage >= INIT_STAGE_MEMBERS ? &r->next : &r->old;
+}
+
+/* The client certificate changes only when clients are told to take it, so that admin/ shows when theirs expires. */
+static const char *write_certificates(const struct init_rotation *r, bool new_client_certificate)
+{
+    struct init_tree tree = {.arena = r->arena};
+    const struct init_ca *client_ca = r->stage >= INIT_STAGE_CLIENTS ? &r->next : &r->old;
+    for (size_t i = 0; i < r->members->count; i++) {
+        const struct init_member *member = &r->members->items[i];
+        init_ca_issue_member(init_rotation_member_ca(r), &tree, arena_printf(r->arena, "members/%s", member->name),
+                             member);
+    }
+    if (new_client_certificate) {
+        init_ca_issue_admin(client_ca, &tree, "admin");
+    } else {
+        init_ca_add_trusted(client_ca, &tree, "admin");
+    }
+    return init_tree_replace(&tree, r->root);
+}
+
+const char *init_rotation_renew(struct init_rotation *r)
+{
+    return write_certificates(r, true);
+}
+
+/* --- changing the stage ------------------------------------------------------------------------------------------- */
+
+static const char *move(const struct init_rotation *r, const char *from, const char *to)
+{
+    return atomic_file_commit(-1, from, to, ATOMIC_FILE_REPLACE) == 0
+               ? NULL
+               : arena_printf(r->arena, "cannot rename %s to %s: %s", from, to, strerror(errno));
+}
+
+static int is_of_old_ca(const struct dirent *entry)
+{
+    return strcmp(entry->d_name, "ca") == 0 || strncmp(entry->d_name, INIT_RENEWAL, strlen(INIT_RENEWAL)) == 0;
+}
+
+/* Sets aside the old CA and its renewals, which would lock out a host that they are copied to. */
+static const char *retire(const struct init_rotation *r)
+{
+    const char *retired =
+        arena_printf(r->arena, "%s/" RETIRED "%lu", r->root, init_tree_highest_number(r->root, RETIRED) + 1);
+    struct dirent **entries;
+    int count = mkdir(retired, 0700) == 0 ? scandir(r->root, &entries, is_of_old_ca, alphasort) : -1;
+    if (count < 0) {
+        return arena_printf(r->arena, "cannot move the old CA to %s: %s", retired, strerror(errno));
+    }
+    const char *error = NULL;
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        error = error != NULL ? error : move(r, path_of(r, name), arena_printf(r->arena, "%s/%s", retired, name));
+        free(entries[i]);
+    }
+    free(entries);
+    return error != NULL ? error : move(r, new_ca_path(r, INIT_STAGE_DROP), path_of(r, "ca"));
+}
+
+static const char *record_next_stage(struct init_rotation *r)
+{
+    if (r->stage != INIT_STAGE_NONE) {
+        return move(r, new_ca_path(r, r->stage), new_ca_path(r, r->stage + 1));
+    }
+    struct init_tree tree = {.arena = r->arena};
+    init_ca_create_successor(&r->next, &r->old, &tree);
+    return init_tree_write(&tree, new_ca_path(r, INIT_STAGE_TRUST));
+}
+
+static const char *advance(struct init_rotation *r, enum init_stage stage, bool force)
+{
+    if (stage != r->stage + 1) {
+        enum init_stage next = r->stage == INIT_STAGE_DROP ? r->stage : r->stage + 1;
+        const char *state = r->stage == INIT_STAGE_NONE
+                                ? "no rotation is in progress"
+                                : arena_printf(r->arena, "the rotation is at the stage %s", init_stage_name(r->stage));
+        return arena_printf(r->arena, "%s, so the next command is: %s", state, command_for(r, next));
+    }
+    const char *obstacles = force || stage == INIT_STAGE_TRUST ? NULL : init_rotation_obstacles(r, stage);
+    if (obstacles != NULL) {
+        return arena_printf(r->arena,
+                            "the cluster is not ready for the stage %s, so nothing was changed:\n%s"
+                            "To see the commands of the current stage again, run: %s\n"
+                            "--force continues anyway, which can lock out the members and clients above.",
+                            init_stage_name(stage), obstacles, command_for(r, r->stage));
+    }
+    const char *error = record_next_stage(r);
+    if (error == NULL) {
+        set_stage(r, stage);
+    }
+    return error;
+}
+
+const char *init_rotation_enter(struct init_rotation *r, enum init_stage stage, bool force)
+{
+    if (stage == INIT_STAGE_DROP && r->stage == INIT_STAGE_NONE && init_tree_highest_number(r->root, RETIRED) > 0) {
+        return NULL; /* it is done, and the files are in place */
+    }
+    const char *error = stage == r->stage ? NULL : advance(r, stage, force);
+    if (error != NULL) {
+        return error;
+    }
+    error = write_certificates(r, stage <= INIT_STAGE_CLIENTS);
+    error = error != NULL || stage != INIT_STAGE_DROP ? error : retire(r);
+    return error == NULL ? NULL : arena_printf(r->arena, "%s; fix that, and run this command again", error);
+}

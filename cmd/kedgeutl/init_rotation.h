@@ -1,0 +1,53 @@
+/* The rotation of the CA of a cluster that `kedgeutl init` has set up.
+ *
+ *     stage     ca.crt      admin's issuer   members' issuer
+ *     trust     old, new    old              old
+ *     clients   old, new    new              old
+ *     members   old, new    new              new
+ *     drop      new         new              new
+ *
+ * Clients go first, because a member sees which certificate a client presents, but not which CAs it trusts. A client
+ * that has reconnected with the new certificate has normally read the new ca.crt too.
+ *
+ * During a rotation the new CA is in DIRECTORY/new-ca-STAGE, so one rename records a stage. Each stage replaces the
+ * certificates in admin/ and members/, so a copy from there is right for any host, whichever stages it has missed.
+ *
+ * Functions that return a string return NULL, or an error in the arena. */
+#ifndef CMD_KEDGEUTL_INIT_ROTATION_H
+#define CMD_KEDGEUTL_INIT_ROTATION_H
+
+#include "cmd/kedgeutl/init_ca.h"
+
+#define INIT_RENEWAL "renewal-"
+
+enum init_stage { INIT_STAGE_NONE, INIT_STAGE_TRUST, INIT_STAGE_CLIENTS, INIT_STAGE_MEMBERS, INIT_STAGE_DROP };
+
+struct init_rotation {
+    struct arena *arena; /* the caller sets these three, and old.days */
+    const char *root;
+    const struct init_members *members;
+
+    enum init_stage stage;    /* the last one that was started; INIT_STAGE_DROP only if it was interrupted */
+    struct init_ca old, next; /* without a rotation, `old` is the cluster's CA */
+};
+
+const char *init_stage_name(enum init_stage stage);
+enum init_stage init_stage_parse(const char *name); /* INIT_STAGE_NONE if there is no such stage */
+
+/* Finds the stage and reads the CAs. Call init_rotation_free also after an error. */
+const char *init_rotation_load(struct init_rotation *rotation);
+void init_rotation_free(struct init_rotation *rotation);
+/* The CA that issues member certificates now. */
+const struct init_ca *init_rotation_member_ca(const struct init_rotation *rotation);
+
+/* Enters the next stage, or repeats the current one. Unless `force` is set, the running cluster must be ready for it. */
+const char *init_rotation_enter(struct init_rotation *rotation, enum init_stage stage, bool force);
+/* Replaces all certificates in admin/ and members/ with new ones for the current stage. */
+const char *init_rotation_renew(struct init_rotation *rotation);
+
+/* --- init_rotation_check.c ---------------------------------------------------------------------------------------- */
+
+/* Asks every member whether the stage before `stage` is complete. Returns NULL, or one line for each obstacle. */
+const char *init_rotation_obstacles(const struct init_rotation *rotation, enum init_stage stage);
+
+#endif

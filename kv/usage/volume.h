@@ -1,0 +1,15 @@
+/* How much data the live keys hold, and which key group adds the most.
+ *
+ * Thread: the core's. */
+#ifndef KV_USAGE_VOLUME_H
+#define KV_USAGE_VOLUME_H
+
+#include "base/bytes.h"
+
+struct kv;
+
+/* The size of all keys that exist now, without their history. It costs two searches of the index. */
+uint64_t kv_live_bytes(struct kv *kv);
+struct bytes kv_heaviest(struct kv *kv); /* see traffic_heaviest */
+
+#endif
