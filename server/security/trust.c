@@ -5,6 +5,7 @@
 #include "core/health/vitals.h"
 
 #define REFRESH_MS 5000
+#define PEER_GRACE_MS 1000 /* a forwarded proposal that is lost makes its client wait for a timeout */
 #define CLOSED_AT_ONCE 100 /* law 4 */
 
 static void refresh(struct loop_work *work)
@@ -23,12 +24,16 @@ static void refreshed(struct loop_work *work)
     size_t closed = 0;
     trust->refreshing = false;
     for (size_t i = 0; i < TRUST_CONTEXTS; i++) {
-        closed += trust->contexts[i] == NULL ? 0 : tls_close_untrusted(trust->contexts[i], CLOSED_AT_ONCE - closed);
+        if (trust->contexts[i] != NULL) {
+            closed += tls_close_untrusted(trust->contexts[i], CLOSED_AT_ONCE - closed,
+                                          i >= TRUST_FROM_PEERS ? PEER_GRACE_MS : 0);
+        }
     }
     if (closed > 0) {
         log_info("closed connections whose CA is no longer trusted", log_int("connections", (int64_t)closed));
     }
-    loop_timer_set(trust->loop, &trust->timer, loop_now_ms(trust->loop) + (closed == CLOSED_AT_ONCE ? 1 : REFRESH_MS));
+    const uint64_t pause_ms = closed == CLOSED_AT_ONCE ? 1 : closed > 0 ? PEER_GRACE_MS : REFRESH_MS;
+    loop_timer_set(trust->loop, &trust->timer, loop_now_ms(trust->loop) + pause_ms);
 }
 
 static void start_refresh(struct trust *trust)

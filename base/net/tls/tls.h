@@ -85,8 +85,10 @@ struct tls_ca_user {
 /* A server's clients whose certificates come from an old CA: first those that are connected, then those whose latest
  * handshake used one. At most TLS_CA_USERS, in the arena. */
 struct tls_ca_user *tls_old_ca_users(struct tls *tls, struct arena *arena, size_t *count);
-/* Closes up to `most` connections that were verified with a CA that ca_file no longer has. Returns their number. */
-size_t tls_close_untrusted(struct tls *tls, size_t most);
+/* Closes up to `most` connections that were verified with a CA that ca_file no longer has. Returns their number.
+ * With grace_ms above 0, it only stops sending, so that nothing in flight is lost. A later call closes the connections
+ * that are still open after that time. */
+size_t tls_close_untrusted(struct tls *tls, size_t most, uint64_t grace_ms);
 /* The length of the host in a connection's `peer`. */
 int tls_host_length(const char *peer);
 

@@ -41,6 +41,7 @@ struct tls_trust {
     struct list node;
     struct connection *connection;
     struct tls_key_id ca;
+    uint64_t close_at_ms; /* the end of its grace period; 0 = it has none yet */
 };
 
 struct tls_caller {

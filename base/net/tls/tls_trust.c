@@ -81,7 +81,19 @@ void tls_trust_add(struct tls *tls, struct tls_trust *trust, struct connection *
     }
 }
 
-size_t tls_close_untrusted(struct tls *tls, size_t most)
+static void close_gracefully(struct tls *tls, struct tls_trust *trust, uint64_t grace_ms)
+{
+    struct connection *connection = trust->connection;
+    trust->close_at_ms = loop_now_ms(connection->loop) + grace_ms;
+    list_push_back(&tls->trusted, &trust->node);
+    if (tls->options.server) {
+        connection_close_when_drained(connection);
+    } else {
+        connection->transport->finish(connection); /* the server closes in turn, after what it has already sent */
+    }
+}
+
+size_t tls_close_untrusted(struct tls *tls, size_t most, uint64_t grace_ms)
 {
     struct list untrusted;
     size_t count = 0;
@@ -89,7 +101,9 @@ size_t tls_close_untrusted(struct tls *tls, size_t most)
     pthread_mutex_lock(&tls->inventory_lock);
     list_each(node, &tls->trusted)
     {
-        if (count < most && find_ca(tls, &container_of(node, struct tls_trust, node)->ca) == NULL) {
+        const struct tls_trust *trust = container_of(node, struct tls_trust, node);
+        if (count < most && find_ca(tls, &trust->ca) == NULL &&
+            loop_now_ms(trust->connection->loop) >= trust->close_at_ms) {
             list_remove(node);
             list_push_back(&untrusted, node);
             count++;
@@ -98,7 +112,12 @@ size_t tls_close_untrusted(struct tls *tls, size_t most)
     pthread_mutex_unlock(&tls->inventory_lock);
     /* Closing one connection may close others, which then leave the list. */
     while (!list_empty(&untrusted)) {
-        connection_close(container_of(list_pop_front(&untrusted), struct tls_trust, node)->connection);
+        struct tls_trust *trust = container_of(list_pop_front(&untrusted), struct tls_trust, node);
+        if (grace_ms > 0 && trust->close_at_ms == 0) {
+            close_gracefully(tls, trust, grace_ms);
+        } else {
+            connection_close(trust->connection);
+        }
     }
     return count;
 }
