@@ -31,15 +31,19 @@ const struct cli_flag commands_diff_flags[] = {
     {0},
 };
 
-const char commands_diff_about[] = "Shows which keys changed between two points in time. Each argument is a snapshot "
-                                   "file, the directory or bucket of\n"
-                                   "--backup-dir, or the URL of a kedge or etcd server. Append @REVISION to select an "
-                                   "earlier revision. Backups and backup\n"
-                                   "destinations also accept @TIME. A key counts as changed if its value differs. "
-                                   "Values are shown only on request.\n\n"
-                                   "    kedgeutl diff backup.db http://127.0.0.1:2379 --prefix=/registry/configmaps/\n"
-                                   "    kedgeutl diff backup.db@918200 backup.db\n"
-                                   "    kedgeutl diff /backups@2026-11-23T03:14:05Z http://127.0.0.1:2379";
+const char commands_diff_about[] =
+    "Shows which keys changed between two points in time. Each argument is a snapshot "
+    "file, the directory or bucket of\n"
+    "--backup-dir, or the URL of a kedge or etcd server. Append @REVISION to select an "
+    "earlier revision. Backups and backup\n"
+    "destinations also accept @TIME. A key counts as changed if its value differs. "
+    "Values are shown only on request.\n\n"
+    "A server can be a comma-separated list of URLs. The flags for certificates and logins default to "
+    "kedgectl's variables,\n"
+    "such as ETCDCTL_CACERT.\n\n"
+    "    kedgeutl diff backup.db http://127.0.0.1:2379 --prefix=/registry/configmaps/\n"
+    "    kedgeutl diff backup.db@918200 backup.db\n"
+    "    kedgeutl diff /backups@2026-11-23T03:14:05Z http://127.0.0.1:2379";
 
 enum change { SAME, CREATED, CHANGED, DELETED };
 
