@@ -8,10 +8,13 @@
 
 struct core_repair_status core_repair_status(const struct core *core, uint64_t from)
 {
+    const uint64_t last_index = core_raft_status(core).last_index;
     return (struct core_repair_status){.member_id = core->config.member_id,
                                        .applied = kv_applied_index(core->kv),
                                        .leader = core_raft_status(core).leader,
                                        .history = core_history(core),
+                                       .last = {last_index, raft_term_at(core->raft, last_index)},
+                                       .revision = kv_revision(core->kv),
                                        .serves = core->config.self_heal != SELF_HEAL_OFF,
                                        .heard = kv_member(core->kv, from) != NULL && core_heard_recently(core, from),
                                        .removed = kv_member_removed(core->kv, from),

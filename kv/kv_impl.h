@@ -64,7 +64,6 @@ struct kv {
 };
 
 /* lineage.c. 0 or ERR_CORRUPT_DATA. */
-int lineage_load(struct kv *kv, struct backend_read *read);
 /* Call it before the entry's member attributes are applied. */
 void lineage_apply(struct kv *kv, const Kedgepb__Lineage *message, uint64_t member_id, uint64_t index);
 void lineage_member_removed(struct kv *kv);

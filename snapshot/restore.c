@@ -84,7 +84,7 @@ static int begin(struct snapshot_restore *r)
 {
     const struct snapshot_restore_config *c = &r->config;
     if (!c->dry_run) {
-        int error = c->into != NULL ? 0 : restore_place_begin(&r->place, c->data_dir, c->wal_dir);
+        int error = c->into != NULL ? 0 : restore_place_begin(&r->place, c->data_dir, c->wal_dir, c->aside);
         if (error != 0) {
             return error;
         }
@@ -150,6 +150,9 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes key, struct 
     int error = r->table == BACKEND_TABLES ? 0 : kv_validation_row(r->content, r->table, key, value);
     if (error != 0) {
         return error;
+    }
+    if (!r->config.dry_run && (r->table == BACKEND_MEMBERS || r->table == BACKEND_MEMBERS_REMOVED)) {
+        restore_log_retire(&r->log, key);
     }
     if (is_data(r->table)) {
         r->data_crc = crc32c(crc32c(r->data_crc, key.data, key.len), value.data, value.len);
@@ -240,6 +243,10 @@ static int write_directory(struct snapshot_restore *r)
     int error = r->cut == NULL || r->config.no_leases ? 0 : kv_as_of_leases(r->cut, add_row, r->build);
     for (size_t i = 0; i < r->log.row_count && error == 0; i++) {
         error = snapshot_build_add(r->build, &r->log.rows[i]);
+    }
+    for (size_t i = 0; i < r->log.retired.count && error == 0; i++) {
+        const struct backend_op removed = restore_log_removed_row(&r->log, r->log.retired.ids[i]);
+        error = snapshot_build_add(r->build, &removed);
     }
     for (size_t i = 0; i < sizeof r->log.marks / sizeof r->log.marks[0] && error == 0; i++) {
         error = snapshot_build_add(r->build, &r->log.marks[i]);

@@ -27,6 +27,16 @@ struct snapshot_restore_member {
     size_t peer_url_count;
 };
 
+/* Makes the restored member take the place of a cluster, so that the other members need no restore of their own. It
+ * becomes the only voter, and they become learners that it expects (kv/cluster/learners.h). The cluster keeps its ID,
+ * and all earlier member IDs count as removed. So a member that starts on its old data learns that it was replaced,
+ * sets that data aside, and joins. */
+struct snapshot_takeover {
+    uint64_t cluster_id;
+    const uint64_t *old_ids; /* in addition to those in the snapshot */
+    size_t old_id_count;
+};
+
 struct snapshot_restore_config {
     const char *file;
     struct snapshot_source *source; /* bbolt data to read instead of the file; or NULL */
@@ -56,6 +66,10 @@ struct snapshot_restore_config {
     const struct snapshot_restore_member *members;
     size_t member_count;
     const char *token;
+    const struct snapshot_takeover *takeover; /* NULL = every member is a voter, and is restored by itself */
+    /* If set, the directories may be in use by a stopped member. When the new data is complete, the old data moves to
+     * damaged/ASIDE in each of them. */
+    const char *aside;
 
     /* The simulator passes an empty backend and a WAL location, which it owns, instead of a data directory. The .snap
      * file goes into data_dir on the WAL's file system. */

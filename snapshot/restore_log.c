@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "kv/cluster/members_json.h"
 #include "kv/recovery/backend_meta.h"
+#include "raft/codec.h"
 #include "raft/ids.h"
 #include "raft/wal/snap_file.h"
 #include "raft/wal/wal.h"
@@ -28,13 +29,19 @@ static void sort_members(struct restore_log *log)
     }
 }
 
+static bool is_learner(const struct restore_log *log, size_t i)
+{
+    return log->config->takeover != NULL && log->ids[i] != log->member_id;
+}
+
 static void set_row(struct restore_log *log, size_t i)
 {
     const struct snapshot_restore_member *m = log->members[i];
     const struct kv_member member = {.id = log->ids[i],
                                      .name = m->name,
                                      .peer_urls = (char *const *)m->peer_urls,
-                                     .peer_url_count = m->peer_url_count};
+                                     .peer_url_count = m->peer_url_count,
+                                     .learner = is_learner(log, i)};
     struct buffer json = {0};
     members_json_write(&json, &member);
     log->rows[i] = (struct backend_op){.kind = BACKEND_PUT,
@@ -54,6 +61,7 @@ static struct backend_op mark(struct restore_log *log, const char *name, uint64_
 void restore_log_init(struct restore_log *log, const struct snapshot_restore_config *config)
 {
     size_t count = config->member_count;
+    const struct snapshot_takeover *takeover = config->takeover;
     *log = (struct restore_log){.config = config, .row_count = count, .at = {.index = count, .term = 1}};
     log->members = arena_alloc(&log->arena, (count + 1) * sizeof *log->members);
     log->ids = arena_alloc(&log->arena, (count + 1) * sizeof *log->ids);
@@ -65,7 +73,10 @@ void restore_log_init(struct restore_log *log, const struct snapshot_restore_con
         log->member_id = strcmp(m->name, config->name) == 0 ? log->ids[i] : log->member_id;
     }
     CHECK(log->member_id != 0, "%s is not a member", config->name);
-    log->cluster_id = ids_cluster(log->ids, count);
+    log->cluster_id = takeover != NULL ? takeover->cluster_id : ids_cluster(log->ids, count);
+    for (size_t i = 0; takeover != NULL && i < takeover->old_id_count; i++) {
+        raft_ids_add(&log->retired, takeover->old_ids[i]);
+    }
     sort_members(log);
     for (size_t i = 0; i < count; i++) {
         set_row(log, i);
@@ -75,22 +86,49 @@ void restore_log_init(struct restore_log *log, const struct snapshot_restore_con
     log->marks[2] = mark(log, MARK_RESTORED, log->at.index);
 }
 
+void restore_log_retire(struct restore_log *log, struct bytes key)
+{
+    uint64_t id;
+    if (log->config->takeover != NULL && members_json_read_key(key, &id) == 0) {
+        raft_ids_add(&log->retired, id);
+    }
+}
+
+struct backend_op restore_log_removed_row(struct restore_log *log, uint64_t id)
+{
+    return (struct backend_op){BACKEND_PUT, BACKEND_MEMBERS_REMOVED,
+                               bytes_str(arena_printf(&log->arena, "%" PRIx64, id)), bytes_str("removed")};
+}
+
 void restore_log_free(struct restore_log *log)
 {
+    free(log->retired.ids);
     arena_free(&log->arena);
 }
 
 /* --- the WAL ------------------------------------------------------------------------------------------------------ */
 
+static struct bytes change_of(struct restore_log *log, size_t i)
+{
+    const struct snapshot_restore_member *m = log->members[i];
+    if (!is_learner(log, i)) {
+        return kv_bootstrap_conf_change(log->ids[i], m->name, m->peer_urls, m->peer_url_count, &log->arena);
+    }
+    struct buffer data = {0};
+    raft_conf_change_encode(
+        &data,
+        &(struct raft_conf_change){.type = RAFT_ADD_LEARNER, .node_id = log->ids[i], .context = log->rows[i].value});
+    const struct bytes change = arena_copy(&log->arena, buffer_bytes(&data));
+    buffer_free(&data);
+    return change;
+}
+
 static struct raft_entry *entries_of(struct restore_log *log)
 {
     struct raft_entry *entries = arena_zalloc(&log->arena, (log->row_count + 1) * sizeof *entries);
     for (size_t i = 0; i < log->row_count; i++) {
-        const struct snapshot_restore_member *m = log->members[i];
-        struct bytes change =
-            kv_bootstrap_conf_change(log->ids[i], m->name, m->peer_urls, m->peer_url_count, &log->arena);
-        entries[i] =
-            (struct raft_entry){.index = i + 1, .term = 1, .type = RAFT_ENTRY_CONF_CHANGE, .data = shared_copy(change)};
+        entries[i] = (struct raft_entry){
+            .index = i + 1, .term = 1, .type = RAFT_ENTRY_CONF_CHANGE, .data = shared_copy(change_of(log, i))};
     }
     return entries;
 }
@@ -107,7 +145,7 @@ static int take_reason(struct restore_log *log, int error, char *reason)
 static int write_wal(struct restore_log *log, const struct wal_config *config, const struct raft_conf_state *conf)
 {
     /* As in etcdutl's WAL, the vote goes to the lowest member ID. */
-    const struct raft_hard_state state = {.term = 1, .vote = log->ids[0], .commit = log->at.index};
+    const struct raft_hard_state state = {.term = 1, .vote = conf->voters.ids[0], .commit = log->at.index};
     struct raft_entry *entries = entries_of(log);
     struct wal *wal;
     char *reason = NULL;
@@ -130,12 +168,15 @@ static int write_snap(struct restore_log *log, const struct wal_fs *fs, const ch
     struct snap_file_member *members = arena_zalloc(&log->arena, (log->row_count + 1) * sizeof *members);
     for (size_t i = 0; i < log->row_count; i++) {
         const struct snapshot_restore_member *m = log->members[i];
-        members[i] = (struct snap_file_member){
-            .id = log->ids[i], .peer_urls = m->peer_urls, .peer_url_count = m->peer_url_count, .name = m->name};
+        members[i] = (struct snap_file_member){.id = log->ids[i],
+                                               .peer_urls = m->peer_urls,
+                                               .peer_url_count = m->peer_url_count,
+                                               .name = m->name,
+                                               .learner = is_learner(log, i)};
     }
     struct buffer json = {0};
     char *reason = NULL;
-    snap_file_v2_json(&json, members, log->row_count, NULL, 0, NULL);
+    snap_file_v2_json(&json, members, log->row_count, log->retired.ids, log->retired.count, NULL);
     int error = snap_file_write(fs, dir, log->at, conf, buffer_bytes(&json), &reason);
     buffer_free(&json);
     return take_reason(log, error, reason);
@@ -143,7 +184,13 @@ static int write_snap(struct restore_log *log, const struct wal_fs *fs, const ch
 
 int restore_log_write(struct restore_log *log, const struct wal_config *wal, const char *snap_dir)
 {
-    const struct raft_conf_state conf = {.voters = {.ids = log->ids, .count = log->row_count}};
+    struct raft_conf_state conf = {0};
+    for (size_t i = 0; i < log->row_count; i++) {
+        raft_ids_add(is_learner(log, i) ? &conf.learners : &conf.voters, log->ids[i]);
+    }
     int error = write_snap(log, wal->fs, snap_dir, &conf);
-    return error != 0 ? error : write_wal(log, wal, &conf);
+    error = error != 0 ? error : write_wal(log, wal, &conf);
+    free(conf.voters.ids);
+    free(conf.learners.ids);
+    return error;
 }

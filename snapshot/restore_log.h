@@ -16,6 +16,7 @@ struct restore_log {
     uint64_t cluster_id, member_id;
     struct backend_op *rows; /* the records of table `members` */
     size_t row_count;
+    struct raft_ids retired;    /* with a takeover: the IDs that count as removed */
     struct backend_op marks[3]; /* records that tie the backend to this WAL (kv/recovery/backend_meta.h) */
     struct raft_position at;    /* the checkpoint, which is also the backend's applied position */
     char reason[700];
@@ -23,6 +24,9 @@ struct restore_log {
 
 /* The config must outlive `log`. */
 void restore_log_init(struct restore_log *log, const struct snapshot_restore_config *config);
+/* Takes the key of a record of the snapshot's current or removed members. */
+void restore_log_retire(struct restore_log *log, struct bytes key);
+struct backend_op restore_log_removed_row(struct restore_log *log, uint64_t id);
 /* Writes and syncs the WAL and its .snap file. Returns 0, ERR_DISK_FULL or ERR_IO. */
 int restore_log_write(struct restore_log *log, const struct wal_config *wal, const char *snap_dir);
 void restore_log_free(struct restore_log *log);

@@ -225,7 +225,7 @@ static void set_paths(struct restore_place *p, const char *data_dir, const char 
     char *log = wal_dir == NULL ? mem_printf("%s/member/wal", p->data_dir) : trimmed(wal_dir);
     const char *below = below_member(p, log);
     p->wal_dir = below != NULL ? NULL : mem_strdup(log);
-    if (log_is_inside(p)) {
+    if (log_is_inside(p) || (p->aside != NULL && make_parents(p, p->data_dir) == 0)) {
         p->made_data_dir = mkdir(p->data_dir, 0700) == 0; /* a failure recurs later, and is reported then */
     }
     p->inside = is_dir(p->data_dir);
@@ -233,7 +233,8 @@ static void set_paths(struct restore_place *p, const char *data_dir, const char 
     p->member = mem_printf("%s/member", p->stage);
     p->target = mem_printf("%s/member", p->data_dir);
     p->snap = mem_printf("%s/snap", p->member);
-    p->wal = below != NULL ? mem_printf("%s/%s", p->member, below) : mem_printf("%s" PART, p->wal_dir);
+    p->wal = below != NULL ? mem_printf("%s/%s", p->member, below)
+                           : mem_printf("%s%s", p->wal_dir, p->aside != NULL ? "/" INSIDE : PART);
     p->backend = mem_printf("%s/db", p->snap);
     free(log);
 }
@@ -258,17 +259,17 @@ static bool is_free(const struct restore_place *p)
 static int clear(struct restore_place *p)
 {
     static const char *const stage[] = {"member", MARK, NULL}, *const log[] = {"*.wal", "*.tmp", NULL};
-    if (!is_free(p)) {
+    if (p->aside == NULL && !is_free(p)) {
         return refuse(p, ERR_INVALID, "data-dir", p->data_dir, "not empty or could not be read");
     }
-    int error = check_log_dir(p);
+    int error = p->aside == NULL ? check_log_dir(p) : 0;
     error = error != 0 ? error : remove_stage(p, p->stage, stage);
     return error == 0 && p->wal_dir != NULL ? remove_stage(p, p->wal, log) : error;
 }
 
-int restore_place_begin(struct restore_place *p, const char *data_dir, const char *wal_dir)
+int restore_place_begin(struct restore_place *p, const char *data_dir, const char *wal_dir, const char *aside)
 {
-    *p = (struct restore_place){0};
+    *p = (struct restore_place){.aside = aside};
     set_paths(p, data_dir, wal_dir);
     return clear(p);
 }
@@ -296,8 +297,57 @@ static int rename_durably(struct restore_place *p, const char *from, const char 
     return atomic_file_commit(-1, from, to, ATOMIC_FILE_REPLACE) == 0 ? 0 : failed(p, to);
 }
 
+/* Moves the files of one directory into another. Subdirectories stay. */
+static int move_files(struct restore_place *p, const char *from, const char *to)
+{
+    struct dirent **entries;
+    const int count = scandir(from, &entries, NULL, alphasort);
+    if (count < 0) {
+        return failed(p, from);
+    }
+    int error = 0;
+    for (int i = 0; i < count; i++) {
+        char *source = mem_printf("%s/%s", from, entries[i]->d_name),
+             *target = mem_printf("%s/%s", to, entries[i]->d_name);
+        error = error != 0 || is_dir(source) ? error : rename_durably(p, source, target);
+        free(source);
+        free(target);
+        free(entries[i]);
+    }
+    free(entries);
+    return error != 0 ? error : sync_dir(p, from);
+}
+
+/* Moves the member's old database, or its old WAL, to damaged/ASIDE in the same directory. */
+static int set_aside(struct restore_place *p, bool of_wal)
+{
+    const char *top = of_wal ? p->wal_dir : p->data_dir;
+    char *damaged = mem_printf("%s/damaged", top), *dir = mem_printf("%s/%s", damaged, p->aside);
+    char *member = mem_printf("%s/member", dir);
+    int error = dir_make_parents(member) == 0 && owner_copy(p->data_dir, damaged) == 0 ? 0 : failed(p, dir);
+    if (error == 0) {
+        error = of_wal ? move_files(p, top, dir) : rename_durably(p, p->target, member);
+    }
+    free(damaged);
+    free(dir);
+    free(member);
+    return error;
+}
+
+static int set_old_data_aside(struct restore_place *p)
+{
+    const int error = rmdir(p->target) == 0 || errno == ENOENT ? 0 : set_aside(p, false);
+    FAILPOINT(restoreAfterSetAside);
+    return error != 0 || p->wal_dir == NULL ? error : set_aside(p, true);
+}
+
 static int place_log(struct restore_place *p)
 {
+    if (p->aside != NULL) {
+        const int error = move_files(p, p->wal, p->wal_dir);
+        rmdir(p->wal);
+        return error != 0 || owner_copy(p->data_dir, p->wal_dir) == 0 ? error : failed(p, p->wal_dir);
+    }
     int error = rename_durably(p, p->wal, p->wal_dir);
     p->log_placed = error == 0;
     return error;
@@ -330,6 +380,7 @@ int restore_place_end(struct restore_place *p)
     error = error != 0 ? error : sync_dir(p, p->member);
     error = error != 0 ? error : sync_dir(p, p->stage);
     FAILPOINT(restoreBeforePlace);
+    error = error != 0 || p->aside == NULL ? error : set_old_data_aside(p);
     if (error == 0 && p->wal_dir != NULL) {
         error = place_log(p);
         FAILPOINT(restoreBetweenPlaces);

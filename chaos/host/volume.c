@@ -91,7 +91,7 @@ const char *machine_restore(const struct machine *m, unsigned members, struct sn
     config.data_dir = HOST_SNAP_DIR;
     config.members = listed;
     config.name = network->members[m->slot].name;
-    config.token = network->token;
+    config.token = config.token != NULL ? config.token : network->token;
     config.into = out->backend;
     config.wal = &wal;
     struct snapshot_restore *restore = snapshot_restore_new(&config);

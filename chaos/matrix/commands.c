@@ -169,15 +169,50 @@ void command_force(struct member *m)
     member_start(m);
 }
 
+/* `kedgeutl restore` on one machine. It knows the latest member IDs only if that machine's database is readable. The
+ * operator may run it on more machines by mistake. */
+static void take_over(struct trial *t, const struct buffer *snapshot, unsigned slots)
+{
+    uint64_t ids[MACHINES_MAX];
+    struct snapshot_takeover takeover = {.cluster_id = t->origin->cluster_id, .old_ids = ids};
+    const bool knows_ids = random_below(&t->random, 3) != 0, repeats = random_below(&t->random, 3) == 0;
+    bool restored = false;
+    trial_note(t, "operator: stops all members, and lets %s of the slots %#x take over", repeats ? "each" : "one",
+               slots);
+    trial_count(t, COUNT_TAKEOVER);
+    each_member(m, t)
+    {
+        if (knows_ids && m->machine.id != 0) {
+            ids[takeover.old_id_count++] = m->machine.id;
+        }
+    }
+    stop_all(t);
+    each_member(m, t)
+    {
+        if ((slots >> m->machine.slot & 1) != 0) {
+            if (!restored || repeats) {
+                member_restore(m, snapshot, slots, t->incarnations++, &takeover);
+            }
+            restored = true;
+            m->machine.flags.forces = false;
+            member_start(m);
+        }
+    }
+}
+
 void command_restore(struct trial *t, const struct buffer *snapshot, unsigned slots)
 {
+    if (t->cell.self_heal != SELF_HEAL_OFF && random_below(&t->random, 2) == 0) {
+        take_over(t, snapshot, slots);
+        return;
+    }
     const unsigned incarnation = t->incarnations++;
     trial_note(t, "operator: stops all members, and restores the slots %#x", slots);
     stop_all(t);
     each_member(m, t)
     {
         if ((slots >> m->machine.slot & 1) != 0) {
-            member_restore(m, snapshot, slots, incarnation);
+            member_restore(m, snapshot, slots, incarnation, NULL);
             m->machine.flags.forces = false;
             member_start(m);
         }

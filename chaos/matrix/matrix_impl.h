@@ -88,6 +88,7 @@ struct cell_options cell_options(const struct cell *cell, struct random *random)
     X(FORCE, NULL, "forced a cluster")                                                                                 \
     X(RESTORE_FILES, NULL, "restored a member's files")                                                                \
     X(RESTORE_BACKUP, NULL, "restored the backup")                                                                     \
+    X(TAKEOVER, NULL, "restored one member for the others to join")                                                    \
     X(CHOOSE_HISTORY, NULL, "chose a history")                                                                         \
     X(CHOOSE_DATA, NULL, "chose among differing members")
 
@@ -114,6 +115,7 @@ struct origin {
     struct volume volumes[MACHINES_MAX], old_volumes[MACHINES_MAX];
     struct machine_flags flags[MACHINES_MAX];
     struct buffer backup;
+    uint64_t cluster_id;
     uint64_t last_index, end_ms; /* last_index: of the last acknowledged write */
 };
 
@@ -224,7 +226,8 @@ void origins_free(void);
 /* states.c */
 void member_give_state(struct member *m, enum member_state state);
 /* Replaces the member's volume. `slots` is the restore's --initial-cluster. */
-void member_restore(struct member *m, const struct buffer *snapshot, unsigned slots, unsigned incarnation);
+void member_restore(struct member *m, const struct buffer *snapshot, unsigned slots, unsigned incarnation,
+                    const struct snapshot_takeover *takeover);
 
 /* writes.c */
 void write_value(unsigned number, uint8_t value[VALUE_BYTES]);

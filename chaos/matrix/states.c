@@ -114,14 +114,19 @@ static void lose_end(struct member *m)
 
 /* --- a member ----------------------------------------------------------------------------------------------------- */
 
-void member_restore(struct member *m, const struct buffer *snapshot, unsigned slots, unsigned incarnation)
+void member_restore(struct member *m, const struct buffer *snapshot, unsigned slots, unsigned incarnation,
+                    const struct snapshot_takeover *takeover)
 {
     struct arena arena = {0};
     struct snapshot_memory memory;
     struct snapshot_restore_result result;
     snapshot_memory_init(&memory, buffer_bytes(snapshot));
     volume_free(&m->machine.volume);
-    const struct snapshot_restore_config config = {.source = &memory.source, .skip_hash_check = true};
+    const struct snapshot_restore_config config = {
+        .source = &memory.source,
+        .skip_hash_check = true,
+        .takeover = takeover,
+        .token = takeover != NULL ? arena_printf(&arena, "takeover-%u", incarnation) : NULL};
     const char *error = machine_restore(&m->machine, slots, config, &m->machine.volume, &result, &arena);
     CHECK(error == NULL, "%s", error);
     m->incarnation = incarnation;
@@ -149,6 +154,6 @@ void member_give_state(struct member *m, enum member_state state)
     } else if (state == STATE_WAL_END) {
         lose_end(m);
     } else if (state == STATE_RESTORED) {
-        member_restore(m, &t->origin->backup, trial_slots(t), INCARNATION_RESTORED);
+        member_restore(m, &t->origin->backup, trial_slots(t), INCARNATION_RESTORED, NULL);
     }
 }

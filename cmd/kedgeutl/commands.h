@@ -17,6 +17,11 @@ extern const struct cli_flag commands_status_flags[];
 int commands_snapshot_restore(struct cli_call *call);
 extern const struct cli_flag commands_restore_flags[];
 extern const char commands_restore_about[];
+/* restore [SOURCE], recover: replace the cluster of a configuration file, from a backup or from this member's data. */
+int commands_cluster_restore(struct cli_call *call);
+int commands_cluster_recover(struct cli_call *call);
+extern const struct cli_flag commands_cluster_restore_flags[], commands_cluster_recover_flags[];
+extern const char commands_cluster_restore_about[], commands_cluster_recover_about[];
 /* open FILE: serves a backup on loopback until it is interrupted. */
 int commands_open(struct cli_call *call);
 extern const struct cli_flag commands_open_flags[];

@@ -13,12 +13,14 @@ int identity_find(struct cli_call *call, const struct age_keys **out)
     if (*path == '\0') {
         return CLI_OK;
     }
-    FILE *file = fopen(path, "re");
+    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
     size_t len = file == NULL ? 0 : fread(text, 1, sizeof text, file);
     if (file == NULL || ferror(file)) {
         return cli_fail(CLI_ERROR, "--identity %s: %s", path, strerror(errno));
     }
-    fclose(file);
+    if (file != stdin) {
+        fclose(file);
+    }
     struct age_keys *keys = arena_alloc(&call->arena, sizeof *keys);
     const char *error = len < sizeof text ? age_identities_parse(&call->arena, bytes_of(text, len), keys)
                                           : "the file is too large for an age identity (limit: 64 KiB)";

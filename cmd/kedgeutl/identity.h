@@ -8,7 +8,7 @@
 #define IDENTITY_FLAG                                                                                                  \
     {                                                                                                                  \
         "identity", 0, CLI_STRING, "", NULL, false,                                                                    \
-            "age identity file (from age-keygen) for decrypting an encrypted backup"                                   \
+            "age identity file (from age-keygen) for decrypting a backup; - = standard input"                          \
     }
 
 /* Reads the keys into the call's arena; *out is NULL without the flag. Returns CLI_OK or an exit status. */

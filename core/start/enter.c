@@ -4,6 +4,7 @@
 #include "base/failpoint.h"
 #include "core/member/history_file.h"
 #include "core/start/start_impl.h"
+#include "kv/cluster/learners.h"
 #include "raft/ids.h"
 
 /* These marks describe the member's place in the cluster and its configuration, not its data. */
@@ -118,6 +119,9 @@ int start_join(struct start *start)
     CHECK(facts->checked && facts->joiner_id != 0);
     int error = is_new_member ? 0 : set_old_data_aside(start);
     error = error != 0 ? error : start_clear_marks(start, ~(unsigned)(REPAIR_MARK_JOINING | LASTING_MARKS));
+    if (error == 0 && facts->survey.self != NULL && kv_learner_is_expected(facts->survey.self)) {
+        error = start_set_marks(start, REPAIR_MARK_PROMOTE);
+    }
     if (error == 0) {
         error = create_wal(start, (struct wal_metadata){facts->joiner_id, facts->survey.cluster_id}, NULL, 0);
     }

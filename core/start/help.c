@@ -52,6 +52,16 @@ static struct survey survey_as(struct start *start, const struct survey_asker *a
     return survey_combine(&start->settings, asker, replies, count, &start->arena);
 }
 
+static bool is_unused_takeover(const struct start *start)
+{
+    size_t count;
+    if (!start->facts.files.apart || start->kv == NULL) {
+        return false;
+    }
+    kv_members(start->kv, &count);
+    return count > kv_voter_count(start->kv);
+}
+
 void start_survey(struct start *start)
 {
     struct start_facts *facts = &start->facts;
@@ -74,6 +84,11 @@ void start_survey(struct start *start)
         free(start->cause);
         start->cause = mem_printf("member %" PRIx64 " has already been bootstrapped, but its data directory is empty",
                                   facts->survey.self->id);
+    } else if (files->damage == START_OUTCAST && facts->survey.started && is_unused_takeover(start)) {
+        free(start->cause);
+        start->cause =
+            mem_strdup("this member was restored, but the others were started first, on other data. To continue "
+                       "with the restored data, stop them, and start this member before them");
     } else if (files->damage == START_OUTCAST && facts->survey.started) {
         free(start->cause);
         start->cause =

@@ -84,7 +84,7 @@ struct backend_op kv_lineage_row(const struct kv_lineage *lineage, struct arena 
     return (struct backend_op){BACKEND_PUT, BACKEND_KEDGE, bytes_str(row_name), pb_pack(&message.base, arena)};
 }
 
-int lineage_load(struct kv *kv, struct backend_read *read)
+int kv_lineage_read(struct backend_read *read, struct kv_lineage *out)
 {
     struct bytes value;
     int error = backend_get(read, BACKEND_KEDGE, bytes_str(row_name), &value);
@@ -94,8 +94,8 @@ int lineage_load(struct kv *kv, struct backend_read *read)
     struct arena arena = {0};
     const ProtobufCMessage *message = pb_unpack(&kedgepb__lineage__descriptor, value, &arena, NULL);
     if (message != NULL) {
-        kv->lineage = from_message((const Kedgepb__Lineage *)message);
-        settle_by_origin(&kv->lineage);
+        *out = from_message((const Kedgepb__Lineage *)message);
+        settle_by_origin(out);
     }
     arena_free(&arena);
     return message != NULL ? 0 : ERR_CORRUPT_DATA;

@@ -62,6 +62,8 @@ uint64_t kv_history_of(const struct kv *kv, uint64_t known, uint64_t member_id);
 
 Kedgepb__Lineage kv_lineage_message(const struct kv_lineage *lineage);
 struct backend_op kv_lineage_row(const struct kv_lineage *lineage, struct arena *arena);
+/* Reads that record, and leaves *out unchanged if there is none. 0 or ERR_CORRUPT_DATA. */
+int kv_lineage_read(struct backend_read *read, struct kv_lineage *out);
 
 const char *kv_lineage_origin_name(enum kv_lineage_origin origin); /* such as "force-new-cluster" */
 

@@ -163,21 +163,6 @@ static struct bytes row_id(uint64_t id, char out[17])
     return bytes_of(out, (size_t)n);
 }
 
-static int parse_row_id(struct bytes key, uint64_t *id)
-{
-    uint64_t v = 0;
-    for (size_t i = 0; i < key.len; i++) {
-        uint8_t c = key.data[i];
-        int digit = c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-        if (digit < 0) {
-            return ERR_CORRUPT_DATA;
-        }
-        v = v << 4 | (uint64_t)digit;
-    }
-    *id = v;
-    return key.len == 0 || key.len > 16 ? ERR_CORRUPT_DATA : 0;
-}
-
 static void member_backend(struct kv *kv, const struct kv_member *member)
 {
     char id[17];
@@ -192,7 +177,7 @@ int members_load(struct members *members, struct bytes key, struct bytes value)
     uint64_t id;
     struct arena arena = {0};
     struct members_json json;
-    int error = parse_row_id(key, &id);
+    int error = members_json_read_key(key, &id);
     if (error == 0 && (members_json_read(value, &arena, &json) != 0 || json.member.id != id)) {
         error = ERR_CORRUPT_DATA;
     }
@@ -206,7 +191,7 @@ int members_load(struct members *members, struct bytes key, struct bytes value)
 int members_load_removed(struct members *members, struct bytes key)
 {
     uint64_t id;
-    int error = parse_row_id(key, &id);
+    int error = members_json_read_key(key, &id);
     if (error == 0) {
         removed_add(members, id);
     }
@@ -339,6 +324,11 @@ size_t kv_max_learners(const struct kv *kv)
 {
     uint32_t given = kv->config.max_learners;
     return given == 0 ? 1 : given == KV_NO_LEARNERS ? 0 : given;
+}
+
+bool kv_learner_is_expected(const struct kv_member *member)
+{
+    return member->learner && member->name[0] != '\0' && member->client_url_count == 0;
 }
 
 static int check_add(const struct kv *kv, int type, const struct kv_member *there, const struct members_json *json)

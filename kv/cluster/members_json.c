@@ -147,3 +147,18 @@ void members_json_list(struct buffer *out, const struct kv_member *members, size
     }
     buffer_append(out, "]", 1);
 }
+
+int members_json_read_key(struct bytes key, uint64_t *id)
+{
+    uint64_t v = 0;
+    for (size_t i = 0; i < key.len; i++) {
+        uint8_t c = key.data[i];
+        int digit = c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+        if (digit < 0) {
+            return ERR_CORRUPT_DATA;
+        }
+        v = v << 4 | (uint64_t)digit;
+    }
+    *id = v;
+    return key.len == 0 || key.len > 16 ? ERR_CORRUPT_DATA : 0;
+}

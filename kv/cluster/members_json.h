@@ -20,6 +20,9 @@ int members_json_read(struct bytes text, struct arena *arena, struct members_jso
 /* Parses an array of members, as in a peer's response to GET /members. */
 int members_json_read_list(struct bytes text, struct arena *arena, struct kv_member **out, size_t *count);
 
+/* Parses the key of a record of the tables members and members_removed. 0 or ERR_CORRUPT_DATA. */
+int members_json_read_key(struct bytes key, uint64_t *id);
+
 /* Appends {"id":…,"peerURLs":[…],"isLearner":true,"name":…,"clientURLs":[…]}. False and empty fields are omitted,
  * except for peerURLs, which is null if empty. */
 void members_json_write(struct buffer *out, const struct kv_member *member);

@@ -149,6 +149,7 @@ static const char *take_file(struct config *c, const char *path, struct flags_gi
     }
     const char *error = flags_from_file(c, path, given);
     c->force_new_cluster |= force;
+    c->config_file = arena_printf(&c->arena, "%s", path);
     if (error == NULL) {
         log_info(
             "loaded server configuration, other configuration command line flags and environment variables will be "
@@ -224,6 +225,24 @@ bool config_load_for_check(struct config *c, int argc, char **argv, char **env)
     c->initial_member_count = error == NULL ? c->initial_member_count : 0;
     flags_report(&given, error);
     return true;
+}
+
+const char *config_load_file(struct config *c, const char *path, char **env)
+{
+    *c = (struct config){0};
+    struct flags_given given = {.set = arena_zalloc(&c->arena, flag_count)};
+    char program[] = "kedge", *no_flags[] = {program, NULL};
+    bool conflict;
+    flags_set_defaults(c, true);
+    flags_parse_all(c, 1, no_flags, &given);
+    const char *error = flags_from_backup_aliases(c, env, &given);
+    error = error != NULL ? error : take_file(c, path, &given);
+    error = error != NULL ? error : flags_from_environment(c, env, &given, &conflict);
+    error = error != NULL ? error : config_validate(c, &given, true);
+    if (error == NULL) {
+        fill_defaults(c);
+    }
+    return error != NULL ? error : config_parse_members(c);
 }
 
 int config_load(struct config *c, int argc, char **argv, char **env)

@@ -154,6 +154,10 @@ struct config {
 int config_load(struct config *c, int argc, char **argv, char **env);
 void config_free(struct config *c);
 
+/* For a tool: reads a member's configuration file, and kedge's own variables, as the member would. Opens no log output.
+ * Returns NULL or the error. Call config_free in either case. */
+const char *config_load_file(struct config *c, const char *path, char **env);
+
 /* Whether the command line has --check-config. No variable or configuration file can ask for a check. */
 bool config_asks_for_check(int argc, char **argv);
 /* Like config_load, but logs every error, continues after it, and opens no log output. The settings may therefore be

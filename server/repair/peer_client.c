@@ -54,15 +54,18 @@ static void read_status(const struct question *question, struct arena *arena, st
     reply->has_status = question->status == 200;
     reply->status_failure = reply->has_status || question->status == 404 ? NULL : refusal(question, arena);
     if (reply->has_status) {
-        reply->status =
-            (struct core_repair_status){.member_id = question_number(question, REPAIR_MEMBER_HEADER),
-                                        .applied = question_number(question, REPAIR_APPLIED_HEADER),
-                                        .leader = question_number(question, REPAIR_LEADER_HEADER),
-                                        .history = question_number(question, HISTORY_HEADER),
-                                        .serves = question_number(question, REPAIR_SERVES_HEADER) != 0,
-                                        .heard = question_number(question, REPAIR_HEARD_HEADER) != 0,
-                                        .removed = question_number(question, REPAIR_REMOVED_HEADER) != 0,
-                                        .replaces_voter = question_number(question, REPAIR_REPLACES_VOTER_HEADER) != 0};
+        reply->status = (struct core_repair_status){
+            .member_id = question_number(question, REPAIR_MEMBER_HEADER),
+            .applied = question_number(question, REPAIR_APPLIED_HEADER),
+            .leader = question_number(question, REPAIR_LEADER_HEADER),
+            .history = question_number(question, HISTORY_HEADER),
+            .last = {question_number(question, REPAIR_LAST_INDEX_HEADER),
+                     question_number(question, REPAIR_LAST_TERM_HEADER)},
+            .revision = (int64_t)(question_number(question, REPAIR_REVISION_HEADER) & INT64_MAX),
+            .serves = question_number(question, REPAIR_SERVES_HEADER) != 0,
+            .heard = question_number(question, REPAIR_HEARD_HEADER) != 0,
+            .removed = question_number(question, REPAIR_REMOVED_HEADER) != 0,
+            .replaces_voter = question_number(question, REPAIR_REPLACES_VOTER_HEADER) != 0};
     }
 }
 
@@ -71,10 +74,9 @@ static bool wants_status(const struct survey_asker *asker, const struct survey_r
     return reply->failure == NULL && (asker->cluster_id == 0 || asker->cluster_id == reply->cluster_id);
 }
 
-void peer_client_ask(const struct config *config, struct start *start, const struct survey_asker *asker,
+void peer_client_ask(const struct config *config, struct arena *arena, const struct survey_asker *asker,
                      struct survey_reply *replies, size_t count, bool patient)
 {
-    struct arena *arena = &start->arena;
     struct question *questions = arena_alloc(arena, count * sizeof *questions);
     const uint64_t timeout_ms = config->election_timeout_ms + (patient ? PATIENT_MS : 1000);
     size_t asked = 0;

@@ -7,7 +7,7 @@
 #include "core/start/start.h"
 #include "server/config/config.h"
 
-void peer_client_ask(const struct config *config, struct start *start, const struct survey_asker *asker,
+void peer_client_ask(const struct config *config, struct arena *arena, const struct survey_asker *asker,
                      struct survey_reply *replies, size_t count, bool patient);
 
 /* Downloads a snapshot to SNAP_DIR/INDEX.snap.db, where generation_build expects it. If it returns 0, the file is

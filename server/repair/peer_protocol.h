@@ -9,6 +9,9 @@
 /* Response headers of the status request. Numbers are hexadecimal. */
 #define REPAIR_MEMBER_HEADER "X-Kedge-Member"
 #define REPAIR_APPLIED_HEADER "X-Kedge-Applied"
+#define REPAIR_LAST_INDEX_HEADER "X-Kedge-Last-Index"
+#define REPAIR_LAST_TERM_HEADER "X-Kedge-Last-Term"
+#define REPAIR_REVISION_HEADER "X-Kedge-Revision"
 #define REPAIR_LEADER_HEADER "X-Kedge-Leader"
 #define REPAIR_SERVES_HEADER "X-Kedge-Serves-Repairs"
 #define REPAIR_HEARD_HEADER "X-Kedge-Sender-Heard"

@@ -15,5 +15,7 @@ const char *advice_restore_command(struct arena *arena, const struct config *c, 
 
 /* How to start a new cluster from `file` (see advice_restore_command). The text starts with a verb. */
 const char *advice_restore(struct arena *arena, const struct config *c, const char *file);
+/* Whether `kedgeutl restore` and `kedgeutl recover` can work from this member's configuration. */
+bool advice_uses_config_file(const struct config *c);
 
 #endif

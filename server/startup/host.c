@@ -208,7 +208,7 @@ static int place(struct start *start, struct raft_position at, char **reason)
 static void ask(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count,
                 bool patient)
 {
-    peer_client_ask(member_of(start)->config, start, asker, replies, count, patient);
+    peer_client_ask(member_of(start)->config, &start->arena, asker, replies, count, patient);
 }
 
 static void find_peers(struct start *start)

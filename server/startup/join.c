@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/text/shell.h"
 #include "base/version.h"
+#include "kv/cluster/learners.h"
 #include "server/startup/advice.h"
 #include "server/startup/ask.h"
 #include <inttypes.h>
@@ -250,8 +251,12 @@ static const char *check_versions(struct config *c, const struct survey *cluster
     return one ? NULL : incompatible;
 }
 
+/* A restore leaves a learner for each other member, whatever the limit is. */
 static bool too_many_learners(const struct config *c, const struct survey *cluster)
 {
+    if (cluster->self != NULL && kv_learner_is_expected(cluster->self)) {
+        return false;
+    }
     uint64_t learners = 0;
     for (size_t i = 0; i < cluster->member_count; i++) {
         learners += cluster->members[i].learner;

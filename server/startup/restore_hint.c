@@ -36,7 +36,8 @@ static const char *report_catalog(struct member *member, const struct start *sta
              log_str("backup", plan.backup->name), log_int("restored-revision", end.revision),
              log_str("restored-time", backup_time_text(arena, end.time_s)),
              log_str("lost", loss_text(arena, start, end)),
-             log_str("command", arena_printf(arena, "%s --bump-revision=auto", command)));
+             log_str("command", arena_printf(arena, "%s%s", command,
+                                             advice_uses_config_file(member->config) ? "" : " --bump-revision=auto")));
     return NULL;
 }
 

@@ -253,6 +253,11 @@ static const char *step_text(struct member *member, const struct start *start, e
     case ADVICE_REJOIN:
         return rejoin(member, start);
     case ADVICE_FORCE_SURVIVOR:
+        if (advice_uses_config_file(config)) {
+            return "if a majority is lost for good, stop a surviving member and run `kedgeutl recover` on its host, "
+                   "which "
+                   "loses the writes that it lacks";
+        }
         return "if a majority is lost for good, start the surviving member that has the most data with "
                "`--force-new-cluster`, which loses the writes that it lacks, and add the others again";
     case ADVICE_FORCE_HERE:

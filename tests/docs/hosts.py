@@ -1,11 +1,13 @@
 """Empty hosts for a page of the docs: network and mount namespaces on a bridge, with the operator's machine as one more.
 
 Each host has its own /etc and /var/lib, and all share /mnt/backups. No packet can leave the bridge. Scripts stand in for
-programs that need a real machine: `ssh` enters a host's namespaces, and `systemctl` starts kedge with the environment that
-deploy/systemd/kedge.service gives it. The user kedge is another name for root, so `runuser` only runs its command.
+programs that need a real machine: `ssh` enters a host's namespaces, and `systemctl` runs kedge with the environment that
+deploy/systemd/kedge.service gives it, and restarts it after a failure.
+The user kedge is another name for root, so `runuser` only runs its command.
 """
 
 import contextlib
+import glob
 import os
 import shlex
 import shutil
@@ -30,15 +32,42 @@ RUNUSER = """#!/bin/sh
 [ "$1 $2 $3" = "-u kedge --" ] && shift 3 && exec "$@"
 """
 SYSTEMCTL = """#!/bin/sh -e
-[ "$*" = "enable --now --no-block kedge" ] || {{ echo "systemctl: not supported: $*" >&2; exit 1; }}
-set -a
-eval "$(sed -n 's/^Environment=//p' {unit})"
-for file in $(sed -n 's/^EnvironmentFile=-//p' {unit}); do
-    [ ! -e "$file" ] || . "$file"
-done
-mkdir -p -m 700 /var/lib/kedge
-kedge </dev/null >>{log} 2>&1 &
-echo $! >>{top}/servers
+run=/etc/kedge.run
+supervise() {{
+    set -a
+    eval "$(sed -n 's/^Environment=//p' {unit})"
+    for file in $(sed -n 's/^EnvironmentFile=-//p' {unit}); do
+        [ ! -e "$file" ] || . "$file"
+    done
+    while [ -e $run/wanted ] && [ ! -e {top}/closed ]; do
+        mkdir -p -m 700 /var/lib/kedge
+        kedge &
+        echo $! | tee $run/pid >>{top}/servers
+        wait $! && break
+        sleep 0.3
+    done
+    rm $run/active
+}}
+start() {{
+    [ ! -e $run/active ] || return 0
+    mkdir -p $run
+    touch $run/wanted $run/active
+    (supervise 2>&1 | tee $run/log) </dev/null >>{log} 2>&1 &
+    until [ -s $run/pid ]; do sleep 0.01; done
+}}
+stop() {{
+    rm -f $run/wanted
+    [ ! -e $run/active ] || kill -"$1" "$(cat $run/pid)" || :
+    while [ -e $run/active ]; do sleep 0.05; done
+    rm -f $run/pid $run/log
+}}
+case "$*" in
+"enable --now --no-block kedge") start ;;
+"start kedge") start && until grep -qs "ready to serve client requests" $run/log; do sleep 0.1; done ;;
+"stop kedge") stop TERM ;;
+"kill --signal=KILL kedge") stop KILL ;;
+*) echo "systemctl: not supported: $*" >&2 && exit 1 ;;
+esac
 """
 
 
@@ -99,9 +128,13 @@ class Hosts:
         write(f"{root}/pid", str(self.hold([*self.enter, *UNSHARE], "; ".join(setup))))
 
     def close(self) -> None:
+        write(os.path.join(self.top, "closed"), "")
         with contextlib.suppress(FileNotFoundError), open(os.path.join(self.top, "servers"), encoding="utf-8") as file:
             for pid in file:
                 self.kill(int(pid))
+        deadline = time.monotonic() + 10
+        while glob.glob(f"{self.top}/*/etc/kedge.run/active") and time.monotonic() < deadline:
+            time.sleep(0.05)
         for holder in self.holders:
             holder.communicate()
 

@@ -224,7 +224,7 @@ static const struct survey *survey(void)
     for (size_t i = 0; i < PEERS; i++) {
         world.replies[i] = (struct survey_reply){.url = world.peers[i].url};
     }
-    peer_client_ask(&world.config, &world.start, &asker, world.replies, PEERS, false);
+    peer_client_ask(&world.config, &world.start.arena, &asker, world.replies, PEERS, false);
     world.start.facts.survey = survey_combine(&world.start.settings, &asker, world.replies, PEERS, &world.start.arena);
     return &world.start.facts.survey;
 }

@@ -1,0 +1,139 @@
+/* kedgeutl restore: restores a cluster from its backups, on one member's host and with that member's configuration. */
+#include "base/text/shell.h"
+#include "cmd/kedgeutl/cluster/takeover.h"
+#include "cmd/kedgeutl/commands.h"
+#include "cmd/kedgeutl/identity.h"
+#include "cmd/kedgeutl/restore_point.h"
+#include <inttypes.h>
+#include <stdio.h>
+
+const struct cli_flag commands_cluster_restore_flags[] = {
+    SITE_CONFIG_FLAG,
+    RESTORE_POINT_FLAGS,
+    IDENTITY_FLAG,
+    {"dry-run", 0, CLI_BOOL, "false", NULL, false, "read and verify everything, but change nothing"},
+    {0},
+};
+
+const char commands_cluster_restore_about[] =
+    "Restores the whole cluster. Stop all members, run this on one member's host, and start that member. Then start\n"
+    "the others: they set their old data aside, join, and become voters.\n"
+    "\n"
+    "The member's configuration file supplies its name, its addresses, its directories and the backup destination.\n"
+    "The file kedge.env next to it may hold a bucket's credentials. SOURCE names another destination, a snapshot\n"
+    "file or a data directory. The command restores the latest state, or an earlier one with --at or --revision.\n"
+    "\n"
+    "The member's old data moves to the directory damaged in its data directory. The cluster keeps its ID, every\n"
+    "member gets a new one, and the revision is bumped. The command refuses while the other members have a quorum.";
+
+static void print_loss(const struct site *site, const struct restore_point *past, const struct takeover *t)
+{
+    if (site->old.problem != NULL || site->old.revision <= t->result.source_revision) {
+        return;
+    }
+    printf("This member's own data reaches at least revision %" PRId64
+           ", and the restore leaves out the later writes.\n",
+           site->old.revision);
+    if (t->source.dry_run && backup_restore_goal_is_latest(past->aim)) {
+        printf("To keep them, use `kedgeutl recover` instead.\n");
+    } else if (t->old_dir != NULL) {
+        const char *wal =
+            arena_printf(site->arena, "%s%s", site->config.wal_dir, t->old_dir + strlen(site->config.data_dir));
+        printf("To undo the restore, stop all members and run: kedgeutl restore --config-file %s %s%s%s\n",
+               shell_quote(site->arena, site->config_file), shell_quote(site->arena, t->old_dir),
+               *site->config.wal_dir != '\0' ? " --source-wal-dir " : "",
+               *site->config.wal_dir != '\0' ? shell_quote(site->arena, wal) : "");
+    }
+}
+
+/* A data directory has no manifest, but its database knows the same. */
+static void describe_data_dir(struct cli_call *call, const char *where, struct takeover *t)
+{
+    struct old_data source;
+    old_data_read(&call->arena, where, cli_string(call, "source-wal-dir"), &source);
+    t->source.parent_lineage = source.lineage;
+    t->revision = source.revision;
+    old_data_free(&source);
+}
+
+/* The restore does not need them, so it continues if they cannot be read. */
+static void note_own_backups(const struct site *site, struct takeover *t)
+{
+    struct destination destination;
+    const char *error = destination_open(site->arena, site->config.backup_dir, &destination);
+    if (error != NULL) {
+        fprintf(stderr, "Warning: cannot see which revisions earlier restores have used: %s\n", error);
+    }
+    takeover_note_backups(t, &destination.catalog);
+    destination_close(&destination);
+}
+
+static int restore_from(struct cli_call *call, struct site *site, const char *where, const struct restore_point *past)
+{
+    struct takeover t = {.source = {.file = past->file,
+                                    .keys = past->keys,
+                                    .at_revision = past->at_revision,
+                                    .parent_lineage = past->backup != NULL ? past->backup->lineage.id : 0,
+                                    .dry_run = cli_bool(call, "dry-run")},
+                         .backup = past->backup,
+                         .revision = past->reached.revision};
+    if (past->is_data_dir) {
+        describe_data_dir(call, where, &t);
+    }
+    t.revision = past->at_revision != 0 ? past->at_revision : t.revision;
+    takeover_note_backups(&t, &past->destination.catalog);
+    if (strcmp(where, site->config.backup_dir) != 0 && *site->config.backup_dir != '\0') {
+        note_own_backups(site, &t);
+    }
+    const char *error = takeover_run(site, &t);
+    if (error != NULL) {
+        return cli_fail(CLI_ERROR, "%s%s", error,
+                        t.corrupt || past->plan.lineage == NULL ? restore_point_hint(call, past) : "");
+    }
+    printf("%s %s.\n", t.source.dry_run ? "Would restore" : "Restored",
+           restore_point_describe(&call->arena, past, t.result.source_revision));
+    print_loss(site, past, &t);
+    takeover_print_next_steps(site, &t);
+    return CLI_OK;
+}
+
+static int restore_site(struct cli_call *call, struct site *site)
+{
+    const bool is_dry = cli_bool(call, "dry-run");
+    const char *where = call->arg_count == 1 ? call->args[0] : site->config.backup_dir;
+    struct restore_point past = {0};
+    if (*where == '\0') {
+        return cli_fail(CLI_ERROR, "%s has no backup-dir. Name a destination or a snapshot: kedgeutl restore SOURCE",
+                        site->config_file);
+    }
+    int status = restore_point_parse_goal(call, &past.aim);
+    if (status != CLI_OK) {
+        return status;
+    }
+    site_survey(site);
+    const char *obstacle = is_dry ? NULL : takeover_obstacle(site);
+    if (obstacle != NULL) {
+        return cli_fail(CLI_ERROR, "%s", obstacle);
+    }
+    status = restore_point_reach(call, where, is_dry ? NULL : site->config.data_dir, &past);
+    if (status == CLI_OK) {
+        status = restore_from(call, site, where, &past);
+    } else if (past.plan.lineage == NULL && past.destination.catalog.count > 1 && site->old.lineage != 0) {
+        fprintf(stderr, "This member last ran with lineage %" PRIx64 ".\n", site->old.lineage);
+    }
+    restore_point_end(&past);
+    return status;
+}
+
+int commands_cluster_restore(struct cli_call *call)
+{
+    struct site site;
+    if (call->arg_count > 1) {
+        return cli_fail(CLI_BAD_ARGS, "restore takes at most one argument: a backup destination or a snapshot");
+    }
+    log_configure(LOG_ERROR, LOG_CONSOLE_SECONDS);
+    const char *error = site_open(&site, &call->arena, cli_string(call, "config-file"), cli_bool(call, "dry-run"));
+    const int status = error != NULL ? cli_fail(CLI_ERROR, "%s", error) : restore_site(call, &site);
+    site_close(&site);
+    return status;
+}

@@ -1,0 +1,230 @@
+/* Reads a member's configuration and old data, and asks the other members for their state. */
+#include "cmd/kedgeutl/cluster/site.h"
+
+#include "base/os/dir.h"
+#include "base/os/owner.h"
+#include "base/os/read_file.h"
+#include "cmd/kedgeutl/init_config.h"
+#include "core/start/peer_urls.h"
+#include "server/check/steps.h"
+#include "server/repair/peer_client.h"
+#include "server/startup/bootstrap.h"
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MAX_ENVIRONMENT_BYTES ((size_t)128 << 10)
+#define MAX_URLS 256
+
+/* --- the configuration -------------------------------------------------------------------------------------------- */
+
+static char *trim(char *text)
+{
+    text += strspn(text, " \t");
+    for (char *end = text + strlen(text); end > text && isspace((unsigned char)end[-1]);) {
+        *--end = '\0';
+    }
+    return text;
+}
+
+static char *unquote(char *text)
+{
+    const size_t len = strlen(text);
+    if (len < 2 || (*text != '"' && *text != '\'') || text[len - 1] != *text) {
+        return text;
+    }
+    text[len - 1] = '\0';
+    return text + 1;
+}
+
+void site_take_variables(struct bytes text, void (*set)(const char *name, const char *value))
+{
+    char *copy = mem_printf("%.*s", (int)text.len, text.len == 0 ? "" : (const char *)text.data), *rest = copy;
+    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        const char *name = trim(strsep(&line, "="));
+        if (line != NULL && *name != '\0' && name[strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")] == '\0') {
+            set(name, unquote(trim(line)));
+        }
+    }
+    free(copy);
+}
+
+static void set_unless_set(const char *name, const char *value)
+{
+    setenv(name, value, 0);
+}
+
+/* The service gets the bucket's credentials from kedge.env, which `init` writes next to the configuration file. */
+static const char *read_environment(struct site *site)
+{
+    struct buffer text = {0};
+    const char *directory = dirname(arena_printf(site->arena, "%s", site->config_file));
+    const char *path = arena_printf(site->arena, "%s/kedge.env", directory);
+    const int error = read_file(path, MAX_ENVIRONMENT_BYTES, &text, NULL);
+    if (error == 0) {
+        site_take_variables(buffer_bytes(&text), set_unless_set);
+    }
+    buffer_free(&text);
+    return error == 0 || error == ENOENT ? NULL
+                                         : arena_printf(site->arena, "cannot read %s: %s", path, strerror(error));
+}
+
+static const char *read_config(struct site *site, const char *given)
+{
+    const char *variable = getenv("ETCD_CONFIG_FILE");
+    site->config_file = *given != '\0'                          ? given
+                        : variable != NULL && *variable != '\0' ? variable
+                                                                : INIT_CONFIG_DIR "/kedge.yaml";
+    if (access(site->config_file, R_OK) != 0) {
+        return arena_printf(site->arena,
+                            "cannot read %s: %s. Run this command on a member's host, as root or as the member's user. "
+                            "--config-file names another file",
+                            site->config_file, strerror(errno));
+    }
+    const char *error = read_environment(site);
+    if (error != NULL) {
+        return error;
+    }
+    struct config *config = &site->config;
+    error = config_load_file(config, site->config_file, environ);
+    if (error == NULL && config->self_heal == SELF_HEAL_OFF) {
+        error = "with self-heal off, the other members would not join. Use `kedgeutl snapshot restore` on every member";
+    }
+    if (error == NULL && *config->data_dir != '/') {
+        error = "data-dir must be an absolute path, because the member may run in another directory than this command";
+    }
+    if (error == NULL && *config->backup_credentials != '\0') {
+        setenv("KEDGE_BACKUP_CREDENTIALS", config->backup_credentials, 0);
+    }
+    return error == NULL ? NULL : arena_printf(site->arena, "%s: %s", site->config_file, error);
+}
+
+/* --- the data ----------------------------------------------------------------------------------------------------- */
+
+/* A starting member holds the lock on this directory, and a running one that on its WAL. */
+static const char *lock_member(struct site *site, bool only_look)
+{
+    const char *data_dir = site->config.data_dir, *path = arena_printf(site->arena, "%s/member", data_dir);
+    const bool is_new = access(data_dir, F_OK) != 0;
+    if (!only_look && access(path, F_OK) != 0 &&
+        (dir_make_parents(path) != 0 || mkdir(path, 0700) != 0 ||
+         owner_copy(is_new ? site->config_file : data_dir, is_new ? data_dir : path) != 0)) {
+        return arena_printf(site->arena, "cannot create %s: %s", path, strerror(errno));
+    }
+    site->lock = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (site->lock < 0 && errno != ENOENT) {
+        return arena_printf(site->arena, "cannot open %s: %s", path, strerror(errno));
+    }
+    site->running = (site->lock >= 0 && flock(site->lock, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) ||
+                    check_member_is_running(&site->config);
+    if (only_look && site->lock >= 0) {
+        close(site->lock);
+        site->lock = -1;
+    }
+    return only_look || !site->running
+               ? NULL
+               : arena_printf(site->arena, "%s is in use, so nothing was changed. Stop the member first", data_dir);
+}
+
+const char *site_open(struct site *site, struct arena *arena, const char *config_file, bool only_look)
+{
+    *site = (struct site){.arena = arena, .lock = -1};
+    const char *error = read_config(site, config_file);
+    error = error != NULL ? error : lock_member(site, only_look);
+    if (error == NULL && !site->running) {
+        old_data_read(arena, site->config.data_dir, site->config.wal_dir, &site->old);
+    }
+    return error;
+}
+
+void site_close(struct site *site)
+{
+    if (site->lock >= 0) {
+        close(site->lock);
+    }
+    old_data_free(&site->old);
+    config_free(&site->config);
+}
+
+/* --- the members -------------------------------------------------------------------------------------------------- */
+
+bool site_is_self(const struct site *site, const struct kv_member *member)
+{
+    return strcmp(member->name, site->config.name) == 0 ||
+           survey_find(member, 1, UINT64_MAX, &site->config.initial_advertise_peer_urls) != NULL;
+}
+
+static const struct kv_member *configured_members(const struct site *site)
+{
+    const struct config *config = &site->config;
+    struct kv_member *members = arena_zalloc(site->arena, (config->initial_member_count + 1) * sizeof *members);
+    for (size_t i = 0; i < config->initial_member_count; i++) {
+        const struct url_list *urls = &config->initial_members[i].peer_urls;
+        members[i] = (struct kv_member){.name = config->initial_members[i].name,
+                                        .peer_urls = (char *const *)bootstrap_url_texts(site->arena, urls),
+                                        .peer_url_count = urls->count};
+    }
+    return members;
+}
+
+const struct kv_member *site_members(const struct site *site, size_t *count)
+{
+    if (site->old.member_count > 0) {
+        *count = site->old.member_count;
+        return site->old.members;
+    }
+    if (site->survey.self != NULL) {
+        *count = site->survey.member_count;
+        return site->survey.members;
+    }
+    *count = site->config.initial_member_count;
+    return configured_members(site);
+}
+
+void site_survey(struct site *site)
+{
+    const struct config *config = &site->config;
+    const struct survey_asker asker = {0}; /* the old IDs may be lost, so any cluster that lists this member counts */
+    struct peer_urls urls = {0};
+    site->settings = (struct start_settings){.self = {config->name, config->initial_advertise_peer_urls}};
+    site->replies = arena_alloc(site->arena, MAX_URLS * sizeof *site->replies);
+    site->reply_count = 0;
+    peer_urls_add_members(&urls, site->old.members, site->old.member_count);
+    peer_urls_add_members(&urls, configured_members(site), config->initial_member_count);
+    while (site->reply_count < urls.count && site->reply_count < MAX_URLS) {
+        const size_t first = site->reply_count;
+        for (; site->reply_count < urls.count && site->reply_count < MAX_URLS; site->reply_count++) {
+            site->replies[site->reply_count] =
+                (struct survey_reply){.url = arena_printf(site->arena, "%s", urls.items[site->reply_count])};
+        }
+        peer_client_ask(config, site->arena, &asker, &site->replies[first], site->reply_count - first, false);
+        for (size_t i = first; i < site->reply_count; i++) {
+            struct survey_reply *reply = &site->replies[i];
+            if (survey_follows(&site->settings, &asker, reply)) {
+                peer_urls_add_members(&urls, reply->members, reply->member_count);
+            } else if (reply->failure == NULL) {
+                reply->failure = "its cluster does not list this member";
+            }
+        }
+    }
+    peer_urls_free(&urls);
+    site->survey = survey_combine(&site->settings, &asker, site->replies, site->reply_count, site->arena);
+}
+
+const struct survey_reply *site_reply_of(const struct site *site, const struct kv_member *member)
+{
+    const struct survey_reply *found = NULL;
+    for (const struct survey_reply *reply = site->replies; reply < site->replies + site->reply_count; reply++) {
+        for (size_t i = 0; i < member->peer_url_count; i++) {
+            if (strcmp(reply->url, member->peer_urls[i]) == 0 && (found == NULL || found->failure != NULL)) {
+                found = reply;
+            }
+        }
+    }
+    return found;
+}

@@ -1,0 +1,48 @@
+/* What `restore` and `recover` find on a member's host: its configuration, its old data, and the other members that
+ * respond. Errors and results are in the arena. */
+#ifndef CMD_KEDGEUTL_CLUSTER_SITE_H
+#define CMD_KEDGEUTL_CLUSTER_SITE_H
+
+#include "cmd/kedgeutl/cluster/old_data.h"
+#include "core/start/survey.h"
+#include "server/config/config.h"
+
+#define SITE_CONFIG_FLAG                                                                                               \
+    {                                                                                                                  \
+        "config-file", 0, CLI_STRING, "", NULL, false,                                                                 \
+            "the member's configuration file (default: $ETCD_CONFIG_FILE, or /etc/kedge/kedge.yaml)"                   \
+    }
+
+struct site {
+    struct arena *arena;
+    struct config config;
+    const char *config_file;
+    bool running; /* the member runs, so `old` is empty */
+    int lock;     /* keeps the member from starting; -1 = none */
+    struct old_data old;
+
+    /* From site_survey. */
+    struct start_settings settings;
+    struct survey_reply *replies; /* of every known peer URL, including this member's */
+    size_t reply_count;
+    struct survey survey;
+};
+
+/* config_file: "" = the default. Unless `only_look` is set, the member must be stopped, and cannot start until
+ * site_close. Returns NULL or the error. Call site_close in either case. */
+const char *site_open(struct site *site, struct arena *arena, const char *config_file, bool only_look);
+void site_close(struct site *site);
+
+/* Asks every member that the configuration, the old data or another member names. */
+void site_survey(struct site *site);
+/* The reply from one of the member's peer URLs, preferably a successful one; NULL if none was asked. */
+const struct survey_reply *site_reply_of(const struct site *site, const struct kv_member *member);
+bool site_is_self(const struct site *site, const struct kv_member *member);
+/* The cluster's members according to the old data, or else to a running member or the configuration. */
+const struct kv_member *site_members(const struct site *site, size_t *count);
+
+/* Adds the variables of a systemd environment file to the environment, unless they are set. Lines that are no
+ * assignment are skipped, as systemd does. */
+void site_take_variables(struct bytes text, void (*set)(const char *name, const char *value));
+
+#endif

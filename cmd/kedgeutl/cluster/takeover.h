@@ -1,0 +1,31 @@
+/* Replaces a stopped member's data with a state from which the cluster starts again (struct snapshot_takeover). */
+#ifndef CMD_KEDGEUTL_CLUSTER_TAKEOVER_H
+#define CMD_KEDGEUTL_CLUSTER_TAKEOVER_H
+
+#include "cmd/kedgeutl/cluster/site.h"
+#include "snapshot/backup/backup_catalog.h"
+#include "snapshot/restore.h"
+
+struct takeover {
+    /* Set by the caller. */
+    struct snapshot_restore_config source; /* only the fields that describe the input, parent_lineage and dry_run */
+    const struct backup_manifest *backup;  /* NULL if the source has no manifest */
+    int64_t revision;                      /* of the source, or a lower one; 0 = unknown */
+    int64_t highest_revision;              /* from takeover_note_backups */
+
+    struct snapshot_restore_result result;
+    bool corrupt;        /* the error is the source's */
+    const char *old_dir; /* where the old data is now; NULL if there was none */
+    const char *others;  /* the names of the members that must join; "" if there are none */
+};
+
+/* NULL, or why the members that responded to the last survey forbid a takeover. */
+const char *takeover_obstacle(const struct site *site);
+/* Makes the revisions continue above all those in these backups. */
+void takeover_note_backups(struct takeover *takeover, const struct backup_catalog *catalog);
+/* Returns NULL or the error. */
+const char *takeover_run(struct site *site, struct takeover *takeover);
+/* Prints where the old data is, and what the operator does next. */
+void takeover_print_next_steps(const struct site *site, const struct takeover *takeover);
+
+#endif
