@@ -63,7 +63,7 @@ static void find_end(struct backup_archive *a, const struct backup_lineage *line
     if (end != NULL && (backup == NULL || end->last.index >= backup->index || can_continue)) {
         go_to_segment(a, end);
     } else if (backup != NULL) {
-        a->last.index = backup->index;
+        a->last = (struct raft_position){.index = backup->index}; /* a manifest has no term */
         a->revision = backup->revision;
         a->time_s = backup->state_s - 1; /* the position at the start of that second is still to be written */
         a->proof = backup->proof;

@@ -236,6 +236,21 @@ static void test_what_the_target_lacks_stays_in_the_log_up_to_a_limit(void **sta
 }
 
 /* Reported damage makes the member repair its WAL, and it may do that only a few times a day. */
+/* With that term, the next segment would not continue the backup, and a restore would refuse it. */
+static void test_the_term_of_an_earlier_end_is_not_given_to_a_backup(void **state)
+{
+    struct bed bed;
+    bed_open(&bed, *state, 1);
+    wal_fixture_fill(bed.log, 1, 6);
+    put_backup(&bed, 6);
+    struct backup_archive a = archive_of(&bed);
+    a.last = (struct raft_position){.index = 2, .term = 77};
+    assert_int_equal(backup_archive_find_end(&a, UINT64_MAX), 0);
+    assert_int_equal(a.last.index, 6);
+    assert_int_equal(a.last.term, 0);
+    bed_close(&bed);
+}
+
 static void test_a_lack_of_descriptors_or_memory_is_not_damage(void **state)
 {
     struct bed bed;
@@ -470,6 +485,7 @@ int main(void)
         cmocka_unit_test(test_a_backup_reaches_its_own_revision_whatever_the_next_piece_says),
         T(test_members_that_take_turns_leave_no_hole),
         T(test_what_the_target_lacks_stays_in_the_log_up_to_a_limit),
+        T(test_the_term_of_an_earlier_end_is_not_given_to_a_backup),
         T(test_much_in_a_second_is_stored_as_it_is),
         T(test_a_corrupt_record_in_the_wal_is_a_gap),
         T(test_a_lack_of_descriptors_or_memory_is_not_damage),
