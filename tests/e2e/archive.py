@@ -4,8 +4,10 @@ import json
 import os
 import random
 import shutil
+import time
 
 from programs import kedgeutl, said
+from tally import wait_for
 
 KEY = "AGE-SECRET-KEY-14HLXU30J9PVPVQ8DND5WQJPE5QA63SDT6FPXRTPTVVNLPTLW5YEQWM5GC8"
 PUBLIC = "age13y7kwg67xrzpdmkxrf2ujl8skc7fajkf0csm2hkpe3an95hylcvqmprtaj"
@@ -18,6 +20,13 @@ def live_hash(member, revision):
 
 def revision_of(member):
     return json.loads(said(member, "get", "x", "-w", "json"))["header"]["revision"]
+
+
+def next_second():
+    """Waits for the start of a second, and returns it."""
+    second = int(time.time()) + 1
+    wait_for("the next second", lambda: time.time() >= second)
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
 
 
 def write(member, order, count):
