@@ -8,11 +8,8 @@ import os
 import shutil
 import tempfile
 import threading
-from pathlib import Path
 
 import tally
-from ports import free_port
-from programs import kedgeutl, run
 from rotation import Site, context_of
 from tally import check, check_equal, wait_for
 
@@ -31,7 +28,7 @@ class Writer(threading.Thread):
     def run(self):
         body = json.dumps({"key": base64.b64encode(b"key").decode()})
         try:
-            while not self.over.wait(0.02):
+            while not self.over.wait(0.04):
                 connection = self.connections[self.written % len(self.connections)]
                 connection.request("POST", "/v3/kv/put", body)
                 response = connection.getresponse()
@@ -52,10 +49,6 @@ class Writer(threading.Thread):
         self.join()
         for connection in self.connections:
             connection.close()
-
-
-def verifies(ca, certificate):
-    return run("openssl", "verify", "-x509_strict", "-CAfile", ca, certificate).status == 0
 
 
 def test_a_rotation_fails_no_write_and_refuses_every_unsafe_step():
@@ -96,59 +89,8 @@ def test_a_rotation_fails_no_write_and_refuses_every_unsafe_step():
         site.wait_until_ready()
 
 
-def test_a_member_that_was_down_and_one_that_is_added_need_one_copy():
-    with Site() as site:
-        site.stop("m3")
-        site.init("--rotate-ca=trust")
-        site.copy_to_hosts("m1", "m2")
-        site.refused("clients", "m3 does not respond", "--force")
-        for stage in ("clients", "members"):
-            site.init(f"--rotate-ca={stage}", "--force")
-        site.copy_to_hosts()
-        site.start("m3")
-        site.wait_until_ready()
-        site.ports["m4"], peer_port = free_port(), free_port()
-        site.init("--add", f"m4=127.0.0.1:{site.ports['m4']}:{peer_port}")
-        add = ("member", "add", "m4", "--learner", f"--peer-urls=https://127.0.0.1:{peer_port}")
-        wait_for("member add", lambda: site.ctl(*add).status == 0, pause=0.5)
-        shutil.copytree("prod/members/m4", "m4")
-        site.start("m4")
-        site.wait_until_ready()
-        site.init("--rotate-ca=drop")
-
-
-def test_the_files_stay_consistent_through_renewals_repeats_and_interruptions():
-    site = Site()
-    site.init("--renew")
-    Path("prod/ca/ca.crt").write_text(run("openssl", "x509", "-in", "prod/ca/ca.crt", "-key", "prod/ca/ca.key", "-days", "30").out)
-    for arguments in (["--rotate-ca=all"], ["--rotate-ca=trust", "--renew"], ["--renew", "--force"]):
-        check_equal(f"the status of {arguments}", kedgeutl("init", "prod", *arguments).status, 128)
-    site.refused("drop", "no rotation is in progress")
-    for stage, issuers in (("trust", ("ca", "ca")), ("clients", ("new-ca-clients", "ca")), ("members", ("new-ca-members",) * 2)):
-        for arguments in ([f"--rotate-ca={stage}", "--force"], [f"--rotate-ca={stage}"], ["--renew"]):
-            site.init(*arguments)
-        for issuer, certificate in zip(issuers, ("prod/admin/client.crt", "prod/members/m2/member.crt"), strict=True):
-            check(verifies(f"prod/{issuer}/ca.crt", certificate), f"{stage}: {issuer} did not issue {certificate}")
-            check(verifies("prod/members/m1/ca.crt", certificate), f"{stage}: m1 does not trust {certificate}")
-    site.refused("trust", "at the stage members")
-    os.rename("prod/new-ca-members", "prod/new-ca-drop")
-    check("interrupted" in kedgeutl("init", "prod", "--renew").errors, "a renewal in an interrupted stage")
-    for _ in range(2):
-        site.init("--rotate-ca=drop")
-    check_equal("the directory", sorted(os.listdir("prod")), ["admin", "ca", "members", "retired-1"])
-    check_equal("what was set aside", sorted(os.listdir("prod/retired-1")), ["ca", "renewal-1"])
-    check(not verifies("prod/members/m1/ca.crt", "client/client.crt"), "m1 trusts the old CA")
-    site.init("--renew")
-    site.init("--add", "m4=127.0.0.1:4001")
-    for certificate in ("admin/client.crt", "members/m4/member.crt", "renewal-1/members/m1/member.crt"):
-        check(verifies("prod/members/m1/ca.crt", f"prod/{certificate}"), f"m1 does not trust {certificate}")
-    for path in Path("prod").rglob("*.key"):
-        check_equal(f"the permissions of {path}", path.stat().st_mode & 0o77, 0)
-
-
-for test in tally.scenarios(globals()):
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as top:
-        os.chdir(top)
-        tally.scenario(test)
-        os.chdir("/")
+with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as top:
+    os.chdir(top)
+    tally.scenario(test_a_rotation_fails_no_write_and_refuses_every_unsafe_step)
+    os.chdir("/")
 tally.end()

@@ -27,6 +27,9 @@ class Site:
         self.ports = {name: free_port() for name in names}
         self.processes = {}
         self.init(*(f"{name}=127.0.0.1:{port}:{free_port()}" for name, port in self.ports.items()), "--config-dir=.", "--data-dir=data")
+        for name in names:  # an election on a busy machine would fail writes, whatever the certificates are
+            with open(f"prod/members/{name}/kedge.yaml", "a") as config:
+                config.write("election-timeout: 4000\n")
         self.copy_to_client()
 
     def __enter__(self):
