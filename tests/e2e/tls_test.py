@@ -90,6 +90,7 @@ class Load:
     def __init__(self, cluster, trust):
         self.cluster, self.trust, self.pair = cluster, trust, None
         self.over, self.failures, self.counts = threading.Event(), [], [0, 0]
+        self.first_ca_over = threading.Event()  # the one connection has a certificate from the first CA
         self.threads = [threading.Thread(target=work) for work in (self.by_new_connections, self.by_one_connection)]
 
     def by_new_connections(self):
@@ -106,7 +107,7 @@ class Load:
             events = stubs.WatchStub(link).Watch(self.until_over())
             next(events)
             kv = stubs.KVStub(link)
-            while not self.over.wait(0.005):
+            while not self.first_ca_over.wait(0.005):
                 value = str(self.counts[1]).encode()
                 self.counts[1] += 1
                 try:
@@ -141,6 +142,8 @@ def test_certificates_are_renewed_under_load(cluster, authority, files):
             certificates.settle()
             signer = successor
         if step == 8:
+            load.first_ca_over.set()
+            load.threads[1].join()
             files.believe(successor)
         load.pair = signer.sign(f"caller{step + 1}")
         files.renew(signer)
