@@ -26,7 +26,7 @@ struct state {
 /* What an incarnation has written to one prefix of the bucket. */
 struct archive_end {
     uint64_t index;
-    bool has_backup;
+    uint64_t lineage; /* of the last backup; 0 = there is none */
 };
 
 enum birth { BIRTH_BOOTSTRAP, BIRTH_RESTORE, BIRTH_FORCE_NEW, BIRTH_COPY };

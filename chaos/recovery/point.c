@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 
-enum { STARTUP_MS = 1000, LAG_SLACK_MS = 100 };
+enum { STARTUP_MS = 1000 };
 
 /* --- the recovery point ------------------------------------------------------------------------------------------- */
 
@@ -20,7 +20,7 @@ void point_file_written(struct node *n, const struct object *o)
         n->able_since_ms = n->world->short_wal || n->world->per_member ? n->world->now_ms : n->able_since_ms;
     } else if (backup_manifest_parse(buffer_bytes(&o->data), &manifest)) {
         index = manifest.index;
-        end->has_backup = true;
+        end->lineage = manifest.lineage.id;
     }
     end->index = index > end->index ? index : end->index;
 }
@@ -55,8 +55,8 @@ static bool can_archive(const struct node *n)
     }
     const struct archive_end *end = &n->incarnation->archives[node_prefix(n)];
     return w->now_ms >= n->offline_until_ms && w->bucket.failure_percent == 0 && !w->files_broken &&
-           !n->incarnation->shares_lineage && end->has_backup && end->index >= n->gap_index &&
-           wal_first_index(n->machine.log.wal) <= end->index + 1;
+           !n->incarnation->shares_lineage && end->lineage == core_lineage(n->machine.core)->id &&
+           end->index >= n->gap_index && wal_first_index(n->machine.log.wal) <= end->index + 1;
 }
 
 /* A member that finds a gap skips the entries that it has, and leaves them to a full backup. */
@@ -70,24 +70,34 @@ static void notice_gap(struct node *n)
     }
 }
 
+static void notice_applied(struct node *n)
+{
+    const uint64_t applied = n->machine.core == NULL ? 0 : kv_applied_index(core_kv(n->machine.core));
+    while (n->applied < applied) {
+        n->applied_ms[++n->applied % APPLY_TIMES] = n->world->now_ms;
+    }
+    n->applied = applied;
+}
+
 /* Each member that has a write and can archive it is responsible for it, whoever leads. A member does not know how long
  * a write waited before its start, so the age starts again then. */
 void point_check_age(struct node *n)
 {
     struct world *w = n->world;
     notice_gap(n);
+    notice_applied(n);
     const struct state *waiting = can_archive(n) ? oldest_waiting(n) : NULL;
     if (waiting == NULL || w->now_ms < n->machine.started_ms + STARTUP_MS ||
         w->now_ms < n->lanes[BACKUP_LANE_ARCHIVE].slow_until_ms) {
         n->able_since_ms = w->now_ms;
         return;
     }
-    const uint64_t age_ms = w->now_ms - (waiting->time_ms > n->able_since_ms ? waiting->time_ms : n->able_since_ms);
+    const uint64_t applied_ms = n->applied_ms[waiting->index % APPLY_TIMES];
+    const uint64_t age_ms = w->now_ms - (applied_ms > n->able_since_ms ? applied_ms : n->able_since_ms);
     if (age_ms > 2 * w->backups.archive_interval_ms) {
         world_fail(w, "m%u has had revision %" PRId64 " for more than two intervals, and it is not archived",
                    n->machine.slot, waiting->revision);
-    } else if (backup_agent_archive_lag_ms(n->agent) + LAG_SLACK_MS < age_ms && n->lags_until_ms == 0 &&
-               n->machine.cut_until_ms == 0) {
+    } else if (backup_agent_archive_lag_ms(n->agent) < age_ms) {
         world_fail(w,
                    "m%u reports an archive lag of %" PRIu64 " ms, but revision %" PRId64 " has waited %" PRIu64 " ms",
                    n->machine.slot, backup_agent_archive_lag_ms(n->agent), waiting->revision, age_ms);

@@ -10,7 +10,7 @@
 #include "snapshot/s3/object_store.h"
 
 #define SAVED_KEY "saves/latest.db"
-enum { TICK_MS = 20, NODES = 3, CLUSTERS = 2, KEY_BYTES = 256 };
+enum { TICK_MS = 20, NODES = 3, CLUSTERS = 2, KEY_BYTES = 256, APPLY_TIMES = 256 };
 
 struct lane {
     struct list jobs;
@@ -37,6 +37,7 @@ struct node {
     int64_t ordered_revision; /* the last that was acknowledged before its current backup was ordered */
     uint64_t able_since_ms;   /* since then it has had writes to archive, and could have */
     uint64_t gaps, gap_index; /* the gaps that its agent has reported, and its applied index at the last one */
+    uint64_t applied, applied_ms[APPLY_TIMES]; /* when it applied its last entries, by index modulo APPLY_TIMES */
 
     /* faults */
     uint64_t lags_until_ms, offline_until_ms;

@@ -321,7 +321,9 @@ static void act_on_inspection(struct archiver *a)
     } else if (certain) {
         request_needed_backup(a);
     }
-    if (leads || behind || now_ms >= overdue_ms(a) || a->flush == FLUSH_RUNNING) {
+    /* Without a backup there is nothing to take over, and a write would skip entries that the first backup may lack. */
+    bool takes_over = need != BACKUP_NEED_FIRST && (behind || now_ms >= overdue_ms(a));
+    if (leads || takes_over || a->flush == FLUSH_RUNNING) {
         write_segment(a);
     }
 }
@@ -402,7 +404,8 @@ static uint64_t next_round_ms(const struct archiver *a)
     /* A takeover that has archived nothing is repeated after an interval. */
     const uint64_t takeover_ms = overdue == a->tried_overdue_ms ? a->due_ms : overdue;
     uint64_t at_ms = !leads ? earlier(a->look_due_ms, takeover_ms) : status.term == a->led_term ? a->due_ms : 0;
-    if (writes && wal_written_bytes(a->agent->config.wal) - a->round_bytes >= EARLY_BYTES) {
+    if ((writes && wal_written_bytes(a->agent->config.wal) - a->round_bytes >= EARLY_BYTES) ||
+        core_lineage(a->agent->config.core)->id != a->work.lineage) {
         at_ms = 0;
     }
     return later(at_ms, a->paused_until_ms);
@@ -455,8 +458,8 @@ bool archiver_flush(struct archiver *a)
     if (a->job_out) {
         return false;
     }
-    if (a->flush == FLUSH_NONE && core_ready(a->agent->config.core) && archivable_index(a) > a->archived_index &&
-        !CANARY(STOP_WITHOUT_ARCHIVING)) {
+    bool lacks = archivable_index(a) > a->archived_index || !is_restorable(a);
+    if (a->flush == FLUSH_NONE && core_ready(a->agent->config.core) && lacks && !CANARY(STOP_WITHOUT_ARCHIVING)) {
         a->flush = FLUSH_RUNNING;
         a->look_due_ms = 0;
         start_job(a);

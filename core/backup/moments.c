@@ -20,6 +20,9 @@ static bool add_seconds(struct moments *out, struct kv *kv, const struct moments
         if (m.index > range->durable_index || out->count + 3 > MOMENTS_MAX) {
             return false;
         }
+        if (m.index <= range->end.index) { /* after a slow clock, archived seconds could otherwise fill the list */
+            out->count = 0;
+        }
         add(out, m.time_s, m.index, m.revision);
         /* A timeline starts anew with a backend from a snapshot, so it may not know the writes before this moment. */
         if (m.late || (error == ERR_ABSENT && m.revision > range->end.revision)) {
