@@ -184,10 +184,13 @@ static bool start_copy(struct cluster *c, const struct copy *copy)
     return true;
 }
 
-/* A member that has applied its own removal would refuse, and one that has just joined does not know its URL. */
+/* A member that has applied its own removal would refuse, and one that has just joined does not know its URL.
+ * A known limit: forcing commits the whole log. If the other members have replaced its uncommitted end, two histories
+ * differ before the fork revision, and a restore cannot tell. */
 static bool can_be_forced(const struct node *n)
 {
-    return n != NULL && core_ready(n->machine.core) && kv_member(core_kv(n->machine.core), n->machine.id) != NULL;
+    return n != NULL && core_ready(n->machine.core) && kv_member(core_kv(n->machine.core), n->machine.id) != NULL &&
+           core_raft_status(n->machine.core).last_index == core_raft_status(n->machine.core).commit;
 }
 
 /* Takes over the volume. */
