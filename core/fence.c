@@ -124,14 +124,14 @@ static bool yields_to(const Kedgepb__History *own, const Kedgepb__History *other
            !CANARY(SECOND_CLUSTER_SERVES);
 }
 
-/* Whether two members were each restored as the only voter, and this one started later. Each expects the other as a
- * learner, so the one that yields joins at its next start. */
-static bool was_restored_second(const Kedgepb__History *own, const Kedgepb__History *other)
+/* Whether two members were each restored as the only voter, and the other restore is the operator's later decision. Each
+ * expects the other as a learner, so the one that yields joins at its next start. */
+static bool is_superseded_restore(const Kedgepb__History *own, const Kedgepb__History *other)
 {
-    const bool is_later = own->start != other->start ? own->start > other->start : own->id > other->id;
+    const bool is_earlier = own->start != other->start ? own->start < other->start : own->id < other->id;
     return own->origin == KV_LINEAGE_RESTORE && other->origin == KV_LINEAGE_RESTORE && own->voters == 1 &&
            other->voters == 1 && own->n_members > 1 && other->n_members > 1 && own->id != 0 && other->id != 0 &&
-           is_later;
+           is_earlier;
 }
 
 static void yield_if_younger(struct core *core, const Kedgepb__History *other)
@@ -139,12 +139,11 @@ static void yield_if_younger(struct core *core, const Kedgepb__History *other)
     struct arena arena = {0};
     const Kedgepb__History *own = core_history_describe(core, &arena);
     const bool may_yield = core->env->damaged != NULL && raft_status(core->raft).voter;
-    if (may_yield && was_restored_second(own, other) && !kv_member_removed(core->kv, other->member_id)) {
+    if (may_yield && is_superseded_restore(own, other) && !kv_member_removed(core->kv, other->member_id)) {
         repair_lost_log_report(
             core, CORE_DAMAGE_DIVERGED,
             arena_printf(
-                &arena,
-                "this member was restored as a second cluster: member %s at %s was restored too, and started first",
+                &arena, "a later restore has replaced this member's: member %s at %s is the only voter of that cluster",
                 other->name, other->peer_urls));
     } else if (may_yield && yields_to(own, other)) {
         repair_lost_log_report(

@@ -22,8 +22,8 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
  * copied. Returns true if the conflict is new.
  *
  * The only voter of a bootstrapped cluster yields to an older history: it must have lost its disk, and had no peer to
- * ask before it bootstrapped again. So does the only voter of a restored cluster, if the other member is one too: the
- * operator has restored both, where one should have joined. It reports CORE_DAMAGE_DIVERGED from inside this call. */
+ * ask before it bootstrapped again. The only voter of a restored cluster yields to the only voter of a later restore.
+ * It reports CORE_DAMAGE_DIVERGED from inside this call. */
 bool core_history_conflict(struct core *core, const Kedgepb__History *other);
 
 /* The current conflicts, one for each member. The result is in the arena. */

@@ -15,6 +15,7 @@ struct core_repair_status core_repair_status(const struct core *core, uint64_t f
                                        .history = core_history(core),
                                        .last = {last_index, raft_term_at(core->raft, last_index)},
                                        .revision = kv_revision(core->kv),
+                                       .start_s = core_lineage(core)->start_s,
                                        .serves = core->config.self_heal != SELF_HEAL_OFF,
                                        .heard = kv_member(core->kv, from) != NULL && core_heard_recently(core, from),
                                        .removed = kv_member_removed(core->kv, from),

@@ -82,6 +82,9 @@ struct snapshot_restore_config {
  * backup destination may use a multiple (backup_bump). */
 #define SNAPSHOT_RESTORE_BUMP_AUTO UINT64_C(1000000000)
 
+/* The directory in an existing data directory in which the new data is built. */
+#define SNAPSHOT_RESTORE_STAGE "restore.part"
+
 /* What was found in the file; complete after SNAPSHOT_DONE. */
 struct snapshot_restore_result {
     enum snapshot_input_kind kind;

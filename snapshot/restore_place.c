@@ -7,6 +7,7 @@
 #include "base/os/dir.h"
 #include "base/os/owner.h"
 #include "raft/wal/wal.h"
+#include "snapshot/restore.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +17,6 @@
 #include <unistd.h>
 
 #define PART ".part"
-#define INSIDE "restore.part"
 #define MARK "wal-dir"
 
 static int refuse(struct restore_place *p, int error, const char *what, const char *path, const char *why)
@@ -229,12 +229,12 @@ static void set_paths(struct restore_place *p, const char *data_dir, const char 
         p->made_data_dir = mkdir(p->data_dir, 0700) == 0; /* a failure recurs later, and is reported then */
     }
     p->inside = is_dir(p->data_dir);
-    p->stage = p->inside ? mem_printf("%s/" INSIDE, p->data_dir) : mem_printf("%s" PART, p->data_dir);
+    p->stage = p->inside ? mem_printf("%s/" SNAPSHOT_RESTORE_STAGE, p->data_dir) : mem_printf("%s" PART, p->data_dir);
     p->member = mem_printf("%s/member", p->stage);
     p->target = mem_printf("%s/member", p->data_dir);
     p->snap = mem_printf("%s/snap", p->member);
     p->wal = below != NULL ? mem_printf("%s/%s", p->member, below)
-                           : mem_printf("%s%s", p->wal_dir, p->aside != NULL ? "/" INSIDE : PART);
+                           : mem_printf("%s%s", p->wal_dir, p->aside != NULL ? "/" SNAPSHOT_RESTORE_STAGE : PART);
     p->backend = mem_printf("%s/db", p->snap);
     free(log);
 }
@@ -249,7 +249,7 @@ static bool is_free(const struct restore_place *p)
         log = mem_printf("%.*s", (int)strcspn(below, "/"), below);
         part = mem_printf("%s" PART, log);
     }
-    const char *const names[] = {INSIDE, "lost+found", "damaged", log, part, NULL};
+    const char *const names[] = {SNAPSHOT_RESTORE_STAGE, "lost+found", "damaged", log, part, NULL};
     bool free_now = access(p->data_dir, F_OK) != 0 || holds_only(p->data_dir, names);
     free(log);
     free(part);

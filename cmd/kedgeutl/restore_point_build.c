@@ -17,6 +17,7 @@ struct building {
     struct arena *arena;
     const struct restore_point *past;
     struct progress progress;
+    bool blameless; /* the error is not the backup's, so an older one would not help */
 };
 
 static bool is_stopped(const struct building *b)
@@ -37,6 +38,7 @@ static const char *install(struct building *b, struct snapshot_source *source)
         progress_set(&b->progress, done, all);
     }
     progress_clear(&b->progress);
+    b->blameless = result == SNAPSHOT_MORE || result == ERR_DISK_FULL;
     const char *error = result == SNAPSHOT_DONE   ? NULL
                         : result == SNAPSHOT_MORE ? "interrupted"
                                                   : arena_printf(b->arena, "%s", snapshot_install_reason(install));
@@ -53,9 +55,10 @@ static const char *make_backend(struct building *b)
     if (target->ops->open(target, name, &stored) != 0) {
         return arena_printf(b->arena, "%s", target->reason);
     }
-    const char *error = snapshot_wrapping_open(&wrapping, stored, b->past->keys) != 0
-                            ? arena_printf(b->arena, "%s: %s", name, wrapping.reason)
-                            : install(b, wrapping.inside);
+    const int opened = snapshot_wrapping_open(&wrapping, stored, b->past->keys);
+    b->blameless = opened != 0 && opened != ERR_CORRUPT_DATA;
+    const char *error =
+        opened != 0 ? arena_printf(b->arena, "%s: %s", name, wrapping.reason) : install(b, wrapping.inside);
     snapshot_wrapping_close(&wrapping);
     target->ops->close(target, stored);
     return error;
@@ -98,7 +101,7 @@ static const char *build_backend(struct building *b, const char *backend, struct
     past->file = arena_printf(b->arena, "%s/db", past->scratch.path);
     progress_begin(&b->progress, STDERR_FILENO);
     error = make_backend(b);
-    if (error != NULL && !is_stopped(b) && past->backup + 1 < lineage->backups + lineage->backup_count) {
+    if (error != NULL && !b->blameless && past->backup + 1 < lineage->backups + lineage->backup_count) {
         return arena_printf(b->arena, "%s" RESTORE_POINT_OLDER_BACKUP_HINT, error, past->backup[1].name);
     }
     return error != NULL ? error : apply_segments(b);

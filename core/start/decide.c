@@ -2,6 +2,7 @@
 #include "core/start/decide.h"
 
 #include "base/canary.h"
+#include "kv/cluster/learners.h"
 
 static struct start_decision act(enum start_action action)
 {
@@ -155,11 +156,23 @@ static struct start_decision get_new_id(const struct start_facts *f)
     return f->help == START_NOT_ASKED ? act(START_ASK_REPLACEMENT) : wait_for(START_NO_REPLACEMENT, 0);
 }
 
+bool start_took_over_in_vain(const struct start_facts *f)
+{
+    const struct survey *survey = &f->survey;
+    const bool is_later = f->files.start_s > survey->start_s && survey->start_s != 0;
+    const bool is_awaited_by_restore = survey->awaited && kv_learner_is_expected(survey->self);
+    const bool has_successor = survey->started && survey->self->id != f->files.self.node_id;
+    return f->files.took_over && survey->quorum && (has_successor || (is_awaited_by_restore && is_later));
+}
+
 /* The data is intact, so it is set aside only if a learner was added for this member, or if it is an old copy: another
  * member of the same history has started with these peer URLs since. */
 static struct start_decision decide_outcast(const struct start_facts *f)
 {
     const struct survey *survey = &f->survey;
+    if (start_took_over_in_vain(f)) {
+        return refuse(START_FOREIGN_CLUSTER, (survey->awaited ? ADVICE_REJOIN : ADVICE_REPLACE) | ADVICE_RESTORE_FILES);
+    }
     const bool has_successor = survey->started && survey->self->id != f->files.self.node_id && !survey->foreign;
     return survey->quorum && (survey->awaited || has_successor) ? get_new_id(f) : act(START_RESUME);
 }

@@ -63,8 +63,10 @@ struct start_files {
     bool snapshot_pending; /* the WAL records a received snapshot that is not installed yet */
     bool has_spare;        /* there is an older copy of the database for etcd */
     bool has_peers;        /* another member is known, from the database or else the flags or the WAL */
-    bool apart;            /* restored or forced data, which the other members in the flags may not share */
-    bool may_repair;       /* the rate limit allows another repair */
+    bool took_over;  /* restored as the only voter, and no other member has become one (struct snapshot_takeover) */
+    int64_t start_s; /* of its lineage; 0 = unknown, or never started */
+    bool apart;      /* restored or forced data, which the other members in the flags may not share */
+    bool may_repair; /* the rate limit allows another repair */
 };
 
 /* The outcome of asking the peers for a snapshot or a replacement. */
@@ -166,6 +168,10 @@ struct start_decision {
 };
 
 struct start_decision start_decide(const struct start_facts *facts);
+
+/* Whether the member was restored as the only voter, but the others have a quorum on data that it must not join: the old
+ * cluster's, or that of an earlier restore. */
+bool start_took_over_in_vain(const struct start_facts *facts);
 
 /* --force-new-cluster is set, and has not taken effect yet. */
 bool start_forces(const struct start_settings *settings, unsigned marks);

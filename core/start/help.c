@@ -52,16 +52,6 @@ static struct survey survey_as(struct start *start, const struct survey_asker *a
     return survey_combine(&start->settings, asker, replies, count, &start->arena);
 }
 
-static bool is_unused_takeover(const struct start *start)
-{
-    size_t count;
-    if (!start->facts.files.apart || start->kv == NULL) {
-        return false;
-    }
-    kv_members(start->kv, &count);
-    return count > kv_voter_count(start->kv);
-}
-
 void start_survey(struct start *start)
 {
     struct start_facts *facts = &start->facts;
@@ -84,7 +74,7 @@ void start_survey(struct start *start)
         free(start->cause);
         start->cause = mem_printf("member %" PRIx64 " has already been bootstrapped, but its data directory is empty",
                                   facts->survey.self->id);
-    } else if (files->damage == START_OUTCAST && facts->survey.started && is_unused_takeover(start)) {
+    } else if (files->damage == START_OUTCAST && start_took_over_in_vain(facts)) {
         free(start->cause);
         start->cause =
             mem_strdup("this member was restored, but the others were started first, on other data. To continue "

@@ -216,8 +216,11 @@ static void describe_backend(struct start *start)
     files->has_peers = members > 1;
     const struct kv_member *own = kv_member(start->kv, files->self.node_id);
     const bool just_restored = files->has_keys && own != NULL && own->client_url_count == 0;
-    files->apart =
-        start->settings.initial_count > 1 && (members == 1 || just_restored) && start->forced.last_index == 0;
+    files->took_over = members > 1 && kv_voter_count(start->kv) == 1 && own != NULL && !own->learner &&
+                       kv_lineage(start->kv)->origin == KV_LINEAGE_RESTORE;
+    files->start_s = kv_lineage(start->kv)->start_s;
+    files->apart = (files->took_over || (start->settings.initial_count > 1 && (members == 1 || just_restored))) &&
+                   start->forced.last_index == 0;
     start_find_mixup(&start->settings, start->kv, files);
     if (files->has_wal) {
         compare_positions(start);

@@ -247,6 +247,7 @@ static struct survey view_of(const struct combining *c, uint64_t history)
     const struct kv_member *self = self_in(c, best);
     struct survey view = {.cluster_id = best->cluster_id,
                           .history = history,
+                          .start_s = best->status.start_s,
                           .members = best->members,
                           .member_count = best->member_count,
                           .foreign = history != 0 && c->asker->history != 0 && history != c->asker->history,

@@ -48,6 +48,7 @@ struct survey {
 
     /* The cluster, as the most advanced member of one history describes it. */
     uint64_t cluster_id, history;
+    int64_t start_s; /* of its lineage; 0 = unknown */
     const struct kv_member *members;
     size_t member_count;
     bool foreign; /* that history is not the asker's; with a failure: a cluster with another ID lists its peer URLs */

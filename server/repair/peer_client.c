@@ -62,6 +62,7 @@ static void read_status(const struct question *question, struct arena *arena, st
             .last = {question_number(question, REPAIR_LAST_INDEX_HEADER),
                      question_number(question, REPAIR_LAST_TERM_HEADER)},
             .revision = (int64_t)(question_number(question, REPAIR_REVISION_HEADER) & INT64_MAX),
+            .start_s = (int64_t)(question_number(question, REPAIR_START_HEADER) & INT64_MAX),
             .serves = question_number(question, REPAIR_SERVES_HEADER) != 0,
             .heard = question_number(question, REPAIR_HEARD_HEADER) != 0,
             .removed = question_number(question, REPAIR_REMOVED_HEADER) != 0,

@@ -12,6 +12,7 @@
 #define REPAIR_LAST_INDEX_HEADER "X-Kedge-Last-Index"
 #define REPAIR_LAST_TERM_HEADER "X-Kedge-Last-Term"
 #define REPAIR_REVISION_HEADER "X-Kedge-Revision"
+#define REPAIR_START_HEADER "X-Kedge-Lineage-Start"
 #define REPAIR_LEADER_HEADER "X-Kedge-Leader"
 #define REPAIR_SERVES_HEADER "X-Kedge-Serves-Repairs"
 #define REPAIR_HEARD_HEADER "X-Kedge-Sender-Heard"

@@ -55,6 +55,7 @@ static void status(struct peer_service *self, struct http1_request *request, uin
     set_number(request, REPAIR_LAST_INDEX_HEADER, own.last.index);
     set_number(request, REPAIR_LAST_TERM_HEADER, own.last.term);
     set_number(request, REPAIR_REVISION_HEADER, (uint64_t)own.revision);
+    set_number(request, REPAIR_START_HEADER, (uint64_t)own.start_s);
     set_number(request, REPAIR_LEADER_HEADER, own.leader);
     set_number(request, REPAIR_SERVES_HEADER, own.serves);
     set_number(request, REPAIR_HEARD_HEADER, own.heard);

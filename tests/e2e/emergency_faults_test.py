@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import sys
+import time
 from pathlib import Path
 
 import buckets
@@ -105,6 +106,51 @@ def test_a_second_restore_with_a_dedicated_wal_directory(cluster, m1, m2, _):
     check(cluster.put("d") > seen, "a revision was used twice")
 
 
+@with_cluster()
+def test_the_later_of_two_recoveries_wins(cluster, m1, m2, m3):
+    cluster.kill()
+    os.rename(cluster.backups, f"{cluster.backups}.unmounted")
+    refused(m1, "the backups may have more data", "recover")
+    done(m1, "recover", "--force")
+    cluster.start(m1)
+    seen = cluster.put("abandoned")
+    m1.stop()
+    second = int(time.time())
+    wait_for("the next second", lambda: time.time() >= second + 1)
+    done(m2, "recover", "--force")
+    cluster.start(m2)
+    check(cluster.put("b") > seen, "a revision was used twice")
+    m2.stop()
+    cluster.start(m1)
+    m2.begin()
+    check_equal("the exit status of the later one, started second", m2.process.wait(60), 1)
+    m1.stop()
+    cluster.start(m2)
+    m3.begin()
+    cluster.wait_joined(m2, m3, voters=True)
+    supervise(cluster, ["a", "b"])
+
+
+@with_cluster()
+def test_a_removed_member_restores_nothing(cluster, m1, _, m3):
+    wait_for("the removal", lambda: cluster.ctl("member", "remove", "m3", at=m1).status == 0, pause=0.5)
+    m3.process.wait(60)
+    refused(m3, "has removed this member", "restore", f"--identity={cluster.key}")
+    refused(m3, "has removed this member", "recover")
+
+
+@with_cluster()
+def test_a_restore_reports_writes_that_are_only_in_the_wal(cluster, m1, *_):
+    cluster.put("b")
+    cluster.keys(m1)
+    cluster.kill()
+    for segment in Path(cluster.backups).rglob("*.wal*"):
+        segment.unlink()
+    check("leaves out the later writes" in done(m1, "restore", "--dry-run", f"--identity={cluster.key}"), "no warning")
+    check("--at is empty" in m1.tool("restore", "--at=", f"--identity={cluster.key}").errors, "an empty time was accepted")
+    check("corrupt" not in refused(m1, "--identity", "restore").errors, "a missing key is blamed on the backup")
+
+
 @with_cluster(size=5)
 def test_recover_names_the_better_choice(cluster, m1, m2, *others):
     m1.kill()
@@ -142,7 +188,8 @@ def test_an_interrupted_recovery_loses_nothing(cluster, m1, *_):
     for name in ("restoreBeforePlace", "restoreAfterSetAside"):
         result = m1.tool("recover", "--force", env=environment(GOFAIL_FAILPOINTS=f"{name}=panic"))
         check(result.status not in (0, 1), f"{name} was not reached: {result}")
-    refused(m1, "/damaged", "recover", "--force")
+    refused(m1, "an earlier run was interrupted", "recover", "--force")
+    refused(m1, "an earlier run was interrupted", "restore", f"--identity={cluster.key}")
     done(m1, "restore", next(Path(m1.data, "damaged").glob("*-restore")))
     supervise(cluster, ["a", "b"])
 

@@ -156,6 +156,10 @@ static const char *better_choice(const struct comparison *c)
         return arena_printf(arena, "%s may have more data. Compare the Raft indexes in `kedgectl endpoint status`",
                             c->unknown_name);
     }
+    if (c->backups == NULL && *c->site->config.backup_dir != '\0') {
+        return "the backups may have more data, but cannot be read. Check that their destination is mounted or "
+               "reachable";
+    }
     return NULL;
 }
 
@@ -188,17 +192,14 @@ static const char *decide(struct cli_call *call, const struct comparison *c)
 {
     struct site *site = c->site;
     const char *obstacle = site->running ? NULL : takeover_obstacle(site), *better = better_choice(c);
+    obstacle = obstacle != NULL || site->running ? obstacle : takeover_interruption(site);
     if (obstacle != NULL) {
         return obstacle;
     }
     if (c->own.index == 0) {
-        return better != NULL
-                   ? better
-                   : arena_printf(site->arena,
-                                  "this member's data cannot be used. Run this command on another survivor, or "
-                                  "run `kedgeutl restore`. Data that an interrupted run has set aside is in "
-                                  "%s/damaged; `kedgeutl restore DIRECTORY` restores it",
-                                  site->config.data_dir);
+        return better != NULL ? better
+                              : "this member's data cannot be used. Run this command on another survivor, or run "
+                                "`kedgeutl restore`";
     }
     if (better != NULL && !cli_bool(call, "force")) {
         return arena_printf(site->arena, "%s. Nothing was changed; --force uses this member's data anyway", better);

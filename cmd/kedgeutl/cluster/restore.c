@@ -28,12 +28,24 @@ const char commands_cluster_restore_about[] =
 
 static void print_loss(const struct site *site, const struct restore_point *past, const struct takeover *t)
 {
-    if (site->old.problem != NULL || site->old.revision <= t->result.source_revision) {
+    const struct old_data *old = &site->old;
+    if (site->running || old->problem != NULL) {
         return;
     }
-    printf("This member's own data reaches at least revision %" PRId64
-           ", and the restore leaves out the later writes.\n",
-           site->old.revision);
+    /* After a crash, the last writes are only in the WAL. */
+    const bool same_log = t->source.parent_lineage == old->lineage || old->lineage == 0;
+    const bool has_later_entries = same_log && past->reached.index != 0 && old->last.index > past->reached.index;
+    if (old->revision > t->result.source_revision) {
+        printf("This member's own data reaches at least revision %" PRId64
+               ", and the restore leaves out the later writes.\n",
+               old->revision);
+    } else if (has_later_entries) {
+        printf("This member's own log has %" PRIu64
+               " more entries, and the restore leaves out the later writes in them.\n",
+               old->last.index - past->reached.index);
+    } else if (t->source.dry_run) {
+        return;
+    }
     if (t->source.dry_run && backup_restore_goal_is_latest(past->aim)) {
         printf("To keep them, use `kedgeutl recover` instead.\n");
     } else if (t->old_dir != NULL) {
@@ -105,6 +117,13 @@ static int restore_site(struct cli_call *call, struct site *site)
     if (*where == '\0') {
         return cli_fail(CLI_ERROR, "%s has no backup-dir. Name a destination or a snapshot: kedgeutl restore SOURCE",
                         site->config_file);
+    }
+    if (cli_given(call, "at") && *cli_string(call, "at") == '\0') {
+        return cli_fail(CLI_BAD_ARGS, "--at is empty. Pass a time, or omit the flag for the latest state");
+    }
+    const char *interruption = call->arg_count == 0 && !site->running ? takeover_interruption(site) : NULL;
+    if (interruption != NULL) {
+        return cli_fail(CLI_ERROR, "%s", interruption);
     }
     int status = restore_point_parse_goal(call, &past.aim);
     if (status != CLI_OK) {

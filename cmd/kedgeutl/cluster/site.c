@@ -208,6 +208,8 @@ void site_survey(struct site *site)
             if (survey_follows(&site->settings, &asker, reply)) {
                 peer_urls_add_members(&urls, reply->members, reply->member_count);
             } else if (reply->failure == NULL) {
+                const bool serves = !reply->has_status || reply->status.leader != 0;
+                site->stranger_url = serves && reply->member_count > 0 ? reply->url : site->stranger_url;
                 reply->failure = "its cluster does not list this member";
             }
         }

@@ -26,6 +26,7 @@ struct site {
     struct survey_reply *replies; /* of every known peer URL, including this member's */
     size_t reply_count;
     struct survey survey;
+    const char *stranger_url; /* of a member that has a leader, but does not list this member; or NULL */
 };
 
 /* config_file: "" = the default. Unless `only_look` is set, the member must be stopped, and cannot start until

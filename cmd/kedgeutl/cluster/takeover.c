@@ -10,6 +10,7 @@
 #include "raft/ids.h"
 #include "server/startup/bootstrap.h"
 #include "snapshot/backup/backup_choose.h"
+#include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +19,8 @@
 #include <unistd.h>
 
 #define STEP_ROWS 100000
+#define FIRST_YEAR_S INT64_C(1767225600) /* 2026 */
+#define REVISIONS_PER_SECOND 10000
 
 const char *takeover_obstacle(const struct site *site)
 {
@@ -28,6 +31,13 @@ const char *takeover_obstacle(const struct site *site)
             names = arena_printf(site->arena, "%s%s%s", names, *names == '\0' ? "" : ", ",
                                  printable(site->arena, peer->member->name));
         }
+    }
+    if (site->stranger_url != NULL) {
+        return arena_printf(
+            site->arena,
+            "the cluster at %s is running and has removed this member, so nothing was changed. Use the host "
+            "of a current member, or stop that cluster first",
+            printable(site->arena, site->stranger_url));
     }
     if (!site->survey.quorum) {
         return NULL;
@@ -116,14 +126,17 @@ void takeover_note_backups(struct takeover *t, const struct backup_catalog *cata
     }
 }
 
-/* Clients may have seen any revision that a member has, also one from a restore that has taken no backup yet. */
+/* Clients may have seen any revision that a member or a backup has. They may also have seen those of an earlier takeover
+ * that has left no trace here, so the result is at least a number that grows with the time. */
 static uint64_t choose_bump(const struct site *site, const struct takeover *t)
 {
     int64_t highest = site->old.revision > t->highest_revision ? site->old.revision : t->highest_revision;
     for (size_t i = 0; i < site->reply_count; i++) {
         highest = site->replies[i].status.revision > highest ? site->replies[i].status.revision : highest;
     }
-    return backup_bump_above(highest, t->revision, SNAPSHOT_RESTORE_BUMP_AUTO);
+    const int64_t by_clock = (time(NULL) - FIRST_YEAR_S) * REVISIONS_PER_SECOND - t->revision;
+    const uint64_t by_data = backup_bump_above(highest, t->revision, SNAPSHOT_RESTORE_BUMP_AUTO);
+    return by_clock > 0 && (uint64_t)by_clock > by_data ? (uint64_t)by_clock : by_data;
 }
 
 /* --- the files ---------------------------------------------------------------------------------------------------- */
@@ -131,6 +144,23 @@ static uint64_t choose_bump(const struct site *site, const struct takeover *t)
 static const char *aside_path(const struct site *site, const char *name)
 {
     return arena_printf(site->arena, "%s/damaged/%s", site->config.data_dir, name);
+}
+
+const char *takeover_interruption(const struct site *site)
+{
+    glob_t found = {0};
+    const char *error = NULL, *stage = arena_printf(site->arena, "%s/" SNAPSHOT_RESTORE_STAGE, site->config.data_dir);
+    if (access(site->old.files.db, F_OK) != 0 && access(stage, F_OK) == 0 &&
+        glob(aside_path(site, "*-restore*"), 0, NULL, &found) == 0) {
+        const char *old_dir = shell_quote(site->arena, found.gl_pathv[found.gl_pathc - 1]);
+        error =
+            arena_printf(site->arena,
+                         "an earlier run was interrupted after it had moved this member's data to %s. To continue with "
+                         "that data, run `kedgeutl restore %s`. To restore a backup instead, name the destination",
+                         old_dir, old_dir);
+    }
+    globfree(&found);
+    return error;
 }
 
 static const char *choose_aside(const struct site *site)
@@ -204,8 +234,12 @@ void takeover_print_next_steps(const struct site *site, const struct takeover *t
     }
     printf("Next, start %s. It serves at once.\n", site->config.name);
     if (*t->others != '\0') {
-        printf("Then start %s, without running this command there. Each sets its old data aside, joins and becomes a "
-               "voter.\nIf one of them will not return, run `kedgectl member remove NAME`.\n",
+        printf("Then start %s, without running this command there. Each sets its old data aside, joins, and becomes a "
+               "voter after about ten seconds.\nIf one of them will not return, run `kedgectl member remove NAME`.\n",
                t->others);
+    }
+    if (site->old.member_count == 0 && site->survey.self == NULL) {
+        printf("The members are those of initial-cluster, because the old data does not list them. Add any later "
+               "member again.\n");
     }
 }

@@ -21,6 +21,8 @@ struct takeover {
 
 /* NULL, or why the members that responded to the last survey forbid a takeover. */
 const char *takeover_obstacle(const struct site *site);
+/* NULL, or an error if an interrupted takeover has moved the old data away, but has not put the new data in place. */
+const char *takeover_interruption(const struct site *site);
 /* Makes the revisions continue above all those in these backups. */
 void takeover_note_backups(struct takeover *takeover, const struct backup_catalog *catalog);
 /* Returns NULL or the error. */
