@@ -385,6 +385,20 @@ static void print_next_stage(const struct init *init, enum init_stage stage)
            init_stage_name(stage));
 }
 
+/* Repeats the last stage. A member that has missed it would accept the old CA's leaked key forever. */
+static const char *confirm_rotation(struct init *init, const struct init_shared *shared)
+{
+    const char *obstacles = init_rotation_obstacles(&init->rotation, INIT_STAGE_NONE);
+    if (obstacles == NULL) {
+        printf("The rotation is complete: no member trusts the old CA.\n");
+        return NULL;
+    }
+    print_certificate_copies(init, shared);
+    fflush(stdout);
+    return arena_printf(init->rotation.arena, "the rotation is not complete:\n%sThen run this command again.",
+                        obstacles);
+}
+
 static const char *rotate(struct init *init, const struct init_shared *shared)
 {
     static const char *const effects[] = {
@@ -394,6 +408,9 @@ static const char *rotate(struct init *init, const struct init_shared *shared)
         [INIT_STAGE_DROP] = "the members stop trusting the old CA, and close the connections that use it",
     };
     const enum init_stage stage = init_stage_parse(cli_string(init->call, "rotate-ca"));
+    if (stage == INIT_STAGE_DROP && init_rotation_is_over(&init->rotation)) {
+        return confirm_rotation(init, shared);
+    }
     const char *error = init_rotation_enter(&init->rotation, stage, cli_bool(init->call, "force"));
     if (error != NULL) {
         return error;
@@ -407,7 +424,8 @@ static const char *rotate(struct init *init, const struct init_shared *shared)
     if (stage != INIT_STAGE_DROP) {
         print_next_stage(init, stage + 1);
     } else {
-        printf("\nThat completes the rotation. The old CA and its renewals are in %s-*.\n"
+        printf("\nThen run this command again, to confirm that no member trusts the old CA.\nThe old CA and its "
+               "renewals are in %s-*.\n"
                "Clients still trust the old CA until they are restarted with %s.\n",
                shown(init, "retired"), shown(init, "admin/ca.crt"));
     }

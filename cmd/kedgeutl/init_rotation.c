@@ -175,11 +175,13 @@ static const char *advance(struct init_rotation *r, enum init_stage stage, bool 
     return error;
 }
 
+bool init_rotation_is_over(const struct init_rotation *r)
+{
+    return r->stage == INIT_STAGE_NONE && init_tree_highest_number(r->root, RETIRED) > 0;
+}
+
 const char *init_rotation_enter(struct init_rotation *r, enum init_stage stage, bool force)
 {
-    if (stage == INIT_STAGE_DROP && r->stage == INIT_STAGE_NONE && init_tree_highest_number(r->root, RETIRED) > 0) {
-        return NULL; /* it is done, and the files are in place */
-    }
     const char *error = stage == r->stage ? NULL : advance(r, stage, force);
     if (error != NULL) {
         return error;

@@ -45,9 +45,13 @@ const char *init_rotation_enter(struct init_rotation *rotation, enum init_stage 
 /* Replaces all certificates in admin/ and members/ with new ones for the current stage. */
 const char *init_rotation_renew(struct init_rotation *rotation);
 
+/* Whether a rotation has passed its last stage, and no other has started. */
+bool init_rotation_is_over(const struct init_rotation *rotation);
+
 /* --- init_rotation_check.c ---------------------------------------------------------------------------------------- */
 
-/* Asks every member whether the stage before `stage` is complete. Returns NULL, or one line for each obstacle. */
+/* Asks every member whether the stage before `stage` is complete; with INIT_STAGE_NONE, whether the last one is.
+ * Returns NULL, or one line for each obstacle. */
 const char *init_rotation_obstacles(const struct init_rotation *rotation, enum init_stage stage);
 
 #endif

@@ -101,10 +101,28 @@ static void check_user(struct survey *survey, const char *name, const Kedgepb__O
     }
 }
 
+/* After the last stage, the new CA is the only one. */
+static void check_only_ca(struct survey *survey, const char *name, const Kedgepb__Vitals *said)
+{
+    for (size_t i = 0; i < said->n_certificates; i++) {
+        const Kedgepb__Certificate *certificate = said->certificates[i];
+        if (certificate->position == KEDGEPB__CERTIFICATE__POSITION__CA &&
+            strcmp(certificate->subject, survey->new_ca) != 0) {
+            add_line(survey, obstacles, "%s still trusts the CA %s. Copy its certificates to its host.", name,
+                     printable(survey, certificate->subject));
+            return;
+        }
+    }
+}
+
 static void check_member(struct survey *survey, const struct init_member *member)
 {
     const Kedgepb__Vitals *said = ask(survey, member);
     if (said == NULL) {
+        return;
+    }
+    if (survey->stage == INIT_STAGE_NONE) {
+        check_only_ca(survey, member->name, said);
         return;
     }
     if (said->n_links >= survey->rotation->members->count) {
@@ -124,10 +142,11 @@ static void check_member(struct survey *survey, const struct init_member *member
 
 const char *init_rotation_obstacles(const struct init_rotation *rotation, enum init_stage stage)
 {
-    struct survey survey = {.rotation = rotation,
-                            .stage = stage,
-                            .old_ca = init_ca_subject(&rotation->old, rotation->arena),
-                            .new_ca = init_ca_subject(&rotation->next, rotation->arena)};
+    struct survey survey = {
+        .rotation = rotation,
+        .stage = stage,
+        .old_ca = init_ca_subject(&rotation->old, rotation->arena),
+        .new_ca = init_ca_subject(stage == INIT_STAGE_NONE ? &rotation->old : &rotation->next, rotation->arena)};
     for (int attempt = 0; attempt == 0 || (attempt < ATTEMPTS && *survey.obstacles != '\0'); attempt++) {
         usleep(attempt == 0 ? 0 : PAUSE_US);
         survey.obstacles = survey.warnings = "";

@@ -91,6 +91,24 @@ def test_objects_are_chosen_and_cleaned():
         check("cannot ask the cluster" in alone.errors, alone.errors)
 
 
+def test_objects_that_need_a_manual_step_are_named():
+    objects = {
+        "persistentvolumeclaims/shop/bound": envelope("v1", "PersistentVolumeClaim", metadata("bound", "shop"), (2, message((3, "volume")))),
+        "persistentvolumeclaims/shop/pending": envelope("v1", "PersistentVolumeClaim", metadata("pending", "shop")),
+        "secrets/shop/token": envelope("v1", "Secret", metadata("token", "shop"), (3, "kubernetes.io/service-account-token")),
+        "serviceaccounts/shop/default": envelope("v1", "ServiceAccount", metadata("default", "shop"), (3, message((1, "registry")))),
+        "example.com/widgets/shop/top": custom("top", "shop"),
+        "configmaps/shop/child": config_map("child", owner("top")),
+        "configmaps/shop/grandchild": config_map("grandchild", owner("child")),
+    }
+    with server() as m:
+        fill(m, objects)
+        delete_namespace(m, objects)
+        warnings = [line for line in undelete(m, SHOP).errors.splitlines() if line.startswith("Warning")]
+        named = [name for name in ("bound", "pending", "token", "default", "child", "grandchild") if any(f"/shop/{name}" in w for w in warnings)]
+        check_equal(f"the objects in {warnings}", named, ["bound", "token", "default", "child"])
+
+
 def test_the_point_in_time():
     objects = {"configmaps/shop/a": config_map("a"), "configmaps/shop/b": config_map("b")}
     with server() as m:

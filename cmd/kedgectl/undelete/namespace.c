@@ -114,10 +114,40 @@ static int take_keys(struct namespace_recovery *n, struct counts *counts)
 
 /* --- printing them ------------------------------------------------------------------------------------------------ */
 
+static bool has_text(const struct json_tree *tree, const char *name, const char *text)
+{
+    return bytes_equal(json_tree_get_string(tree, name), bytes_str(text));
+}
+
+/* kubectl reports success for these objects, or a harmless error, although they do not come back as they were. */
+static const char *pitfall_of(const struct namespace_object *object)
+{
+    const struct json_tree *tree = object->tree;
+    if (!has_text(tree, "apiVersion", "v1")) {
+        return NULL;
+    }
+    if (has_text(tree, "kind", "PersistentVolumeClaim") &&
+        json_tree_get_string(json_tree_get(tree, "spec"), "volumeName").len > 0) {
+        return "was bound, and is Lost until you remove spec.claimRef from its PersistentVolume";
+    }
+    if (has_text(tree, "kind", "Secret") && has_text(tree, "type", "kubernetes.io/service-account-token")) {
+        return "is a token of the old ServiceAccount, so Kubernetes deletes it again. Create a new token";
+    }
+    if (has_text(tree, "kind", "ServiceAccount") && has_text(object->metadata, "name", "default") &&
+        json_tree_get(tree, "imagePullSecrets") != NULL) {
+        return "may exist already, without its imagePullSecrets. If kubectl says so, add them again";
+    }
+    return NULL;
+}
+
 static void print_object(struct printer *p, struct namespace_object *object)
 {
     static const char *const assigned[] = {"uid", "resourceVersion", "managedFields", "deletionTimestamp",
                                            "deletionGracePeriodSeconds"};
+    const char *pitfall = pitfall_of(object);
+    if (pitfall != NULL) {
+        kubernetes_warn(object->key, pitfall);
+    }
     json_tree_remove(object->tree, "status");
     for (size_t i = 0; i < sizeof assigned / sizeof assigned[0]; i++) {
         json_tree_remove(object->metadata, assigned[i]);
@@ -133,6 +163,10 @@ static int print_objects(struct namespace_recovery *n, struct counts *counts)
     for (size_t i = 0; i < n->count; i++) {
         if (!bytes_equal(n->objects[i].key, n->key) && namespace_has_controller(n, &n->objects[i])) {
             counts->controlled++;
+            if (namespace_has_custom_controller(n, &n->objects[i])) {
+                kubernetes_warn(n->objects[i].key,
+                                "is skipped. It returns only if the operator of its owner creates it");
+            }
         } else {
             chosen[counts->printed++] = &n->objects[i];
         }

@@ -44,6 +44,8 @@ bool namespace_is_terminating(const struct json_tree *object);
 
 /* True if the object's controller is restored too, directly or by its own controller. */
 bool namespace_has_controller(const struct namespace_recovery *n, const struct namespace_object *object);
+/* Whether its direct controller is a custom resource of the namespace. */
+bool namespace_has_custom_controller(const struct namespace_recovery *n, const struct namespace_object *object);
 /* Removes the ownerReferences of these objects, except those to cluster-scoped owners that the cluster has now. */
 int namespace_remove_owners(const struct namespace_recovery *n, struct namespace_object *const *objects, size_t count);
 

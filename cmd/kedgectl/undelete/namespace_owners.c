@@ -43,6 +43,15 @@ bool namespace_has_controller(const struct namespace_recovery *n, const struct n
     return false;
 }
 
+/* Kubernetes' own API groups have no dot, or end in k8s.io. */
+bool namespace_has_custom_controller(const struct namespace_recovery *n, const struct namespace_object *object)
+{
+    const struct namespace_object *owner = find_controller(n, object);
+    const struct bytes version = owner != NULL ? json_tree_get_string(owner->tree, "apiVersion") : (struct bytes){0};
+    return version.len > 0 && memchr(version.data, '.', version.len) != NULL &&
+           memmem(version.data, version.len, ".k8s.io/", 8) == NULL;
+}
+
 /* --- owners outside the namespace --------------------------------------------------------------------------------- */
 
 static void add(struct arena *arena, struct keymap *set, struct bytes text)
