@@ -56,7 +56,7 @@ static const char *make_backend(struct building *b)
         return arena_printf(b->arena, "%s", target->reason);
     }
     const int opened = snapshot_wrapping_open(&wrapping, stored, b->past->keys);
-    b->blameless = opened != 0 && opened != ERR_CORRUPT_DATA;
+    b->blameless = opened != 0 && b->past->keys == NULL && strstr(name, ".age") != NULL;
     const char *error =
         opened != 0 ? arena_printf(b->arena, "%s: %s", name, wrapping.reason) : install(b, wrapping.inside);
     snapshot_wrapping_close(&wrapping);
