@@ -175,6 +175,8 @@ int lmdb_lazy_verify_check(struct backend *b, const struct backend_rows *rows); 
 /* Enables readahead for lmdb_ahead_touch until lmdb_ahead_end, unless the file is small. passes_by: evict the pages
  * that this scan loads from the disk after it has read them. */
 void lmdb_ahead_begin(const struct lmdb *l, struct lmdb_ahead *ahead, bool passes_by);
+/* Call it when a scan starts at the first record, so that a second pass also evicts the pages that it loads. */
+void lmdb_ahead_rewind(const struct lmdb *l, struct lmdb_ahead *ahead);
 /* Call it with a page's file offset before reading the page. */
 void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *ahead, size_t offset);
 void lmdb_ahead_end(struct lmdb_ahead *ahead);

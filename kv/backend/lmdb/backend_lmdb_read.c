@@ -269,7 +269,10 @@ static int scan(struct backend_read *read, enum backend_table table, struct byte
     s.ahead = &nothing;
     if ((read->view || s.whole) && reads_most(read, table, lengths)) {
         s.ahead = &((struct lmdb_read *)read)->ahead;
-        lmdb_ahead_begin(l, s.ahead, read->view && !lengths); /* keep the pages for a later value scan */
+        lmdb_ahead_begin(l, s.ahead, read->view);
+        if (s.whole) {
+            lmdb_ahead_rewind(l, s.ahead);
+        }
     }
     int error = scan_rows(&s, from, visit, arg);
     lmdb_guard_leave(before);

@@ -3,8 +3,8 @@
  * whole.
  *
  * A one-time scan later evicts the pages that it brought in, so that a backup does not push the clients' working set
- * out of the page cache. A window that is needed again stays, so the file is read at most twice even if records are
- * scattered. */
+ * out of the page cache. A window that is needed again stays, so a pass reads the file at most twice even if records
+ * are scattered. */
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <fcntl.h>
 #include <stdlib.h>
@@ -87,6 +87,14 @@ void lmdb_ahead_begin(const struct lmdb *l, struct lmdb_ahead *a, bool passes_by
     }
     if (a->windows != NULL && a->loans == NULL && passes_by) {
         a->loans = mem_alloc(LOANS * sizeof a->loans[0]);
+    }
+}
+
+void lmdb_ahead_rewind(const struct lmdb *l, struct lmdb_ahead *a)
+{
+    if (a->loans != NULL) {
+        evict(l, a, a->loan_count);
+        memset(a->windows, 0, a->count);
     }
 }
 

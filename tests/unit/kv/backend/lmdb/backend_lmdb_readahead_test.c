@@ -21,12 +21,12 @@ static bool visit_few(void *arg, struct bytes key, struct bytes value)
 enum { MIB = 1 << 20 };
 
 /* 20 MB, and none of them in memory. */
-static struct backend *open_cold(struct lmdb_fixture *f)
+static struct backend *open_cold(struct lmdb_fixture *f, size_t value_bytes)
 {
     struct backend_lmdb_config config = {.path = f->path, .map_bytes = 64 << 20, .unchecked = true};
     struct backend *b = lmdb_fixture_open(f, 64 << 20);
-    for (uint64_t first = 0; first < 5000; first += 1000) {
-        assert_int_equal(lmdb_fixture_put(b, first, 1000, 4000), 0);
+    for (uint64_t first = 0; first < 20000000 / value_bytes; first += 1000) {
+        assert_int_equal(lmdb_fixture_put(b, first, 1000, value_bytes), 0);
     }
     backend_close(b);
     if (!test_file_cool(f->path)) {
@@ -40,7 +40,7 @@ static void test_a_view_reads_ahead(void **state)
 {
     struct lmdb_fixture *f = *state;
     enum { AHEAD = MIB / 2 };
-    struct backend *b = open_cold(f);
+    struct backend *b = open_cold(f, 4000);
     struct backend_read *view;
     unsigned seen = 0;
     assert_int_equal(backend_view_open(b, &view), 0);
@@ -65,7 +65,7 @@ static bool visit_all(void *arg, struct bytes key, struct bytes value)
 static void test_a_view_leaves_in_memory_what_was_there_and_little_else(void **state)
 {
     struct lmdb_fixture *f = *state;
-    struct backend *b = open_cold(f);
+    struct backend *b = open_cold(f, 4000);
     struct backend_read *view;
     unsigned seen = 0;
     uint8_t page[4096];
@@ -85,6 +85,23 @@ static void test_a_view_leaves_in_memory_what_was_there_and_little_else(void **s
     backend_close(b);
 }
 
+/* A snapshot scans twice, first for the lengths. Small values are in the leaves, so both scans read the whole file. */
+static void test_neither_pass_of_a_snapshot_fills_the_page_cache(void **state)
+{
+    struct lmdb_fixture *f = *state;
+    struct backend *b = open_cold(f, 1000);
+    struct backend_read *view;
+    unsigned seen = 0;
+    assert_int_equal(backend_view_open(b, &view), 0);
+    assert_int_equal(backend_scan_lengths(view, BACKEND_KEY, (struct bytes){0}, visit_all, &seen), 0);
+    assert_in_range(test_file_in_memory(f->path, 4 * MIB, 12 * MIB), 0, 8 * MIB / 2);
+    assert_int_equal(backend_scan(view, BACKEND_KEY, (struct bytes){0}, visit_all, &seen), 0);
+    assert_in_range(test_file_in_memory(f->path, 4 * MIB, 12 * MIB), 0, 8 * MIB / 2);
+    assert_int_equal(seen, 2 * 20000);
+    backend_view_close(view);
+    backend_close(b);
+}
+
 int main(void)
 {
     log_configure(LOG_FATAL, LOG_JSON);
@@ -92,6 +109,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, lmdb_fixture_setup, lmdb_fixture_teardown)
         TEST(test_a_view_reads_ahead),
         TEST(test_a_view_leaves_in_memory_what_was_there_and_little_else),
+        TEST(test_neither_pass_of_a_snapshot_fills_the_page_cache),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
