@@ -171,7 +171,7 @@ static const struct cli_flag check_datascale_flags[] = {
 static const struct cli_flag check_kubernetes_flags[] = {
     {"nodes", 0, CLI_INT, "500", NULL, false, "number of nodes; with --find-max, the first number to try"},
     TIME("duration", "1m", "how long each run applies the load"),
-    BOOL("find-max", "search for the largest number of nodes that passes, to within 10%"),
+    BOOL("find-max", "find the largest size that passes (to 10%), and confirm it for 5 times as long"),
     {"dialect", 0, CLI_STRING, "1.37", "1.37|1.38", false, "Kubernetes version whose requests are sent"},
     {"api-servers", 0, CLI_INT, "3", NULL, false, "number of API servers; they are spread over the endpoints"},
     {"pods-per-node", 0, CLI_INT, "30", NULL, false, "pods of 10 KB to create for each node before the load"},

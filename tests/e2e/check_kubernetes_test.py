@@ -59,7 +59,7 @@ def test_an_interrupted_search_cleans_up(member):
     process.send_signal(signal.SIGINT)
     status, out, _ = ended(process, 120)
     report = json.loads(out)
-    check_equal("result", (status, report["max_nodes"], report["limited_by"]), (1, 0, "interrupted"))
+    check_equal("result", (status, report["max_nodes"], report["limited_by"], report["confirmed"]), (1, 0, "interrupted", False))
     expect_nothing_left(member)
 
 

@@ -12,6 +12,7 @@
 #define DISPATCH_P99_MS 20
 #define GENERATOR_CPU 0.9
 #define MAX_NODES 1000000
+#define CONFIRM_DURATIONS 5
 
 static int read_count(const struct cli_call *call, const char *flag, unsigned least, unsigned most, unsigned *out)
 {
@@ -228,19 +229,45 @@ static int run_single(struct check *c)
     return good ? CLI_OK : CLI_ERROR;
 }
 
+/* NULL if the last run says how fast the store is; otherwise why it does not. */
+static const char *why_inconclusive(const struct kube_result *r, int status)
+{
+    return status != 0                            ? "the cleanup failed"
+           : r->stopped != NULL && !r->overloaded ? r->stopped
+           : !watches_exact(r)                    ? "a watcher lost or repeated events"
+                                                  : NULL;
+}
+
+/* A store can outlast a short run on its queues and caches. So this repeats the run for longer, and lowers *nodes by a
+ * tenth until it passes. Returns NULL, or why the size is not confirmed. */
+static const char *confirm(struct check *c, unsigned *nodes, int *status)
+{
+    c->options.duration_ns *= CONFIRM_DURATIONS;
+    for (; *nodes > 0; *nodes -= *nodes > 10 ? *nodes / 10 : 1) {
+        fprintf(stderr, "%u nodes: confirming with a run that is %d times as long\n", *nodes, CONFIRM_DURATIONS);
+        c->options.nodes = *nodes;
+        *status = run_once(c);
+        const char *problem = why_inconclusive(&c->result, *status);
+        if (problem != NULL || passed(&c->result)) {
+            return problem;
+        }
+    }
+    return NULL;
+}
+
 /* Doubles the size until a run fails, then bisects to within a tenth. */
 static int find_max(struct check *c)
 {
     const struct kube_result *r = &c->result;
     unsigned good = 0, bad = 0;
     const char *limit = NULL; /* what ended the search, if the store's speed did not */
+    const char *unconfirmed = NULL;
     int status;
     for (;;) {
         status = run_once(c);
-        if (status != 0 || !watches_exact(r) || (r->stopped != NULL && !r->overloaded)) {
-            limit = status != 0          ? "the cleanup failed"
-                    : r->stopped != NULL ? r->stopped
-                                         : "a watcher lost or repeated events";
+        unconfirmed = why_inconclusive(r, status);
+        if (unconfirmed != NULL) {
+            limit = unconfirmed;
             break;
         }
         if (passed(r)) {
@@ -255,13 +282,18 @@ static int find_max(struct check *c)
         }
         c->options.nodes = bad != 0 ? (good + bad) / 2 : good < MAX_NODES / 2 ? good * 2 : MAX_NODES;
     }
+    unconfirmed = unconfirmed != NULL ? unconfirmed : confirm(c, &good, &status);
     if (c->json) {
-        printf("{\"max_nodes\":%u,\"limited_by\":\"%s\",\"runs\":[%.*s]}\n", good, limit != NULL ? limit : "",
-               (int)c->runs.len, (const char *)c->runs.data);
+        printf("{\"max_nodes\":%u,\"confirmed\":%s,\"limited_by\":\"%s\",\"runs\":[%.*s]}\n", good,
+               json_bool(good > 0 && unconfirmed == NULL), limit != NULL ? limit : "", (int)c->runs.len,
+               (const char *)c->runs.data);
     } else {
         printf(good > 0 ? "The largest cluster that passed has %u nodes.\n" : "No run passed.\n", good);
         if (limit != NULL) {
             printf("The store's limit was not found: %s.\n", limit);
+        }
+        if (good > 0 && unconfirmed != NULL) {
+            printf("No longer run has confirmed that size: %s.\n", unconfirmed);
         }
     }
     return status == 0 && good > 0 && watches_exact(r) && !check_interrupted() ? CLI_OK : CLI_ERROR;
