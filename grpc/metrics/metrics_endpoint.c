@@ -145,6 +145,7 @@ void metrics_endpoint(struct metrics_endpoint *page, struct http1_request *reque
     buffer_reserve(&making->text, page->longest + 4096);
     request->state = making;
     request->on_abort = lost;
+    request->is_finite = true;
     loop_flush_init(&making->step, print_next);
     loop_flush_schedule(request->loop, &making->step);
 }

@@ -186,6 +186,7 @@ static void begin_request(struct http1 *h)
     r->state = NULL;
     r->on_abort = NULL;
     r->on_writable = NULL;
+    r->is_finite = false;
     r->on_body = NULL;
     r->on_body_end = NULL;
     r->on_room = NULL;
@@ -437,7 +438,7 @@ static void on_end(struct connection *connection)
 {
     struct http1 *h = connection->state;
     h->peer_ended = true;
-    if (h->phase == HTTP1_TAKEN || h->streaming) {
+    if (h->phase == HTTP1_TAKEN || (h->streaming && !h->request.is_finite)) {
         connection_close(connection);
     } else if (h->phase != HTTP1_HANDLER) { /* the last response may not be fully sent yet */
         connection_close_when_drained(connection);

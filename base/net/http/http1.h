@@ -41,6 +41,9 @@ struct http1_request {
     void *state;
     void (*on_abort)(struct http1_request *request);
     void (*on_writable)(struct http1_request *request);
+    /* A streamed response is aborted when the client stops sending, which is how a client ends a watch. Set this if the
+     * response ends soon in any case. */
+    bool is_finite;
 
     /* For a request that options.take accepted. on_body delivers each part of the body, valid until it returns.
      * on_body_end follows the last part. Responding before that closes the connection. */

@@ -424,6 +424,26 @@ static void test_late_answer_after_half_close(void **state)
     expect_within(f, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nlateEOF", 20);
 }
 
+static void test_a_finite_stream_outlives_the_end_of_input(void **state)
+{
+    struct fixture *f = *state;
+    say(f, "GET /stream HTTP/1.1\r\nHost: h\r\n\r\n");
+    while (f->kept == NULL) {
+        loop_step(&f->loop, 5);
+    }
+    f->kept->is_finite = true;
+    shutdown(f->fd, SHUT_WR);
+    for (int i = 0; i < 20; i++) {
+        loop_step(&f->loop, 1);
+    }
+    assert_int_equal(f->aborts, 0);
+    http1_stream_write(f->kept, bytes_str("late"));
+    http1_stream_end(f->kept);
+    char *got = receive(f, 20);
+    assert_non_null(strstr(got, "4\r\nlate\r\n0\r\n\r\n"));
+    free(got);
+}
+
 /* A client that says at once that it sends no more gets what is on its way, however slowly it reads. */
 static void test_long_answer_outlives_the_end_of_input(void **state)
 {
@@ -510,6 +530,7 @@ int main(void)
         TEST(test_chunked_answer),
         TEST(test_client_that_goes_away_aborts),
         TEST(test_late_answer_after_half_close),
+        TEST(test_a_finite_stream_outlives_the_end_of_input),
         TEST(test_long_answer_outlives_the_end_of_input),
         TEST(test_slow_reader_is_told_and_costs_a_bound),
     };
