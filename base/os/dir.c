@@ -2,6 +2,7 @@
 #include "base/os/dir.h"
 
 #include "base/arena.h"
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
@@ -86,4 +87,23 @@ bool dir_lacks(int fd, const char *path)
         return errno == ENOENT || errno == ENOTDIR;
     }
     return fstat(fd, &own) == 0 && (named.st_dev != own.st_dev || named.st_ino != own.st_ino);
+}
+
+/* F_OFD_GETLK takes no lock, so it cannot disturb a member that is starting. */
+bool dir_has_locked_file(const char *path)
+{
+    DIR *stream = opendir(path);
+    bool locked = false;
+    for (const struct dirent *entry; stream != NULL && !locked && (entry = readdir(stream)) != NULL;) {
+        struct flock lock = {.l_type = F_WRLCK};
+        const int fd = openat(dirfd(stream), entry->d_name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+        if (fd >= 0) {
+            locked = fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+            close(fd);
+        }
+    }
+    if (stream != NULL) {
+        closedir(stream);
+    }
+    return locked;
 }

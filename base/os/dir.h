@@ -14,6 +14,8 @@ int dir_sync_of(const char *file);
 int dir_make_parents(const char *path);
 /* True if `path` certainly does not lead to the open file: it was deleted, moved or replaced. */
 bool dir_lacks(int fd, const char *path);
+/* Whether a process holds a lock on a file in the directory, as a running member does in its WAL. */
+bool dir_has_locked_file(const char *path);
 /* The free bytes available to this process on an open file's file system; UINT64_MAX if unknown. */
 uint64_t dir_free_bytes(int fd);
 

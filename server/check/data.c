@@ -7,7 +7,6 @@
 #include "server/startup/host.h"
 #include "server/startup/verdict.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -22,23 +21,9 @@ static struct member *member_of(struct config *c)
     return member;
 }
 
-/* F_OFD_GETLK takes no lock, so it cannot disturb a member that is starting. */
 bool check_member_is_running(struct config *c)
 {
-    DIR *stream = opendir(member_of(c)->wal_dir);
-    bool locked = false;
-    for (const struct dirent *entry; stream != NULL && !locked && (entry = readdir(stream)) != NULL;) {
-        struct flock lock = {.l_type = F_WRLCK};
-        const int fd = openat(dirfd(stream), entry->d_name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-        if (fd >= 0) {
-            locked = fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-            close(fd);
-        }
-    }
-    if (stream != NULL) {
-        closedir(stream);
-    }
-    return locked;
+    return dir_has_locked_file(member_of(c)->wal_dir);
 }
 
 static void check_user(struct config *c)

@@ -6,7 +6,6 @@
 #include "base/os/read_file.h"
 #include "cmd/kedgeutl/init_config.h"
 #include "core/start/peer_urls.h"
-#include "server/check/steps.h"
 #include "server/repair/peer_client.h"
 #include "server/startup/bootstrap.h"
 #include <ctype.h>
@@ -110,6 +109,8 @@ static const char *read_config(struct site *site, const char *given)
 static const char *lock_member(struct site *site, bool only_look)
 {
     const char *data_dir = site->config.data_dir, *path = arena_printf(site->arena, "%s/member", data_dir);
+    const char *wal_dir =
+        *site->config.wal_dir != '\0' ? site->config.wal_dir : arena_printf(site->arena, "%s/wal", path);
     const bool is_new = access(data_dir, F_OK) != 0;
     if (!only_look && access(path, F_OK) != 0 &&
         (dir_make_parents(path) != 0 || mkdir(path, 0700) != 0 ||
@@ -121,7 +122,7 @@ static const char *lock_member(struct site *site, bool only_look)
         return arena_printf(site->arena, "cannot open %s: %s", path, strerror(errno));
     }
     site->running = (site->lock >= 0 && flock(site->lock, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) ||
-                    check_member_is_running(&site->config);
+                    dir_has_locked_file(wal_dir);
     if (only_look && site->lock >= 0) {
         close(site->lock);
         site->lock = -1;
