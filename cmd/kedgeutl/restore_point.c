@@ -134,6 +134,11 @@ static const char *hint_for_file(struct arena *arena, const struct restore_point
     return hint;
 }
 
+bool restore_point_lacks_key(const struct restore_point *past)
+{
+    return past->keys == NULL && past->backup != NULL && strstr(past->backup->name, ".age") != NULL;
+}
+
 const char *restore_point_hint(struct cli_call *call, const struct restore_point *past)
 {
     const struct backup_lineage *lineage = past->plan.lineage;
@@ -141,7 +146,7 @@ const char *restore_point_hint(struct cli_call *call, const struct restore_point
         return backup_restore_goal_is_latest(past->aim) || past->backup == NULL ? ""
                                                                                 : hint_for_file(&call->arena, past);
     }
-    bool has_older = past->plan.cut_revision == 0 && past->plan.segment_count == 0 &&
+    bool has_older = !restore_point_lacks_key(past) && past->plan.cut_revision == 0 && past->plan.segment_count == 0 &&
                      past->backup + 1 < lineage->backups + lineage->backup_count;
     return !has_older ? "" : arena_printf(&call->arena, RESTORE_POINT_OLDER_BACKUP_HINT, past->backup[1].name);
 }

@@ -53,6 +53,8 @@ void restore_point_end(struct restore_point *past);
 
 /* Parses a time with its zone. Fractions of a second are cut off. */
 bool restore_point_time(const char *text, int64_t *time_s);
+/* Whether the backup is encrypted, and no key was given. */
+bool restore_point_lacks_key(const struct restore_point *past);
 /* Returns advice for a file that proved unusable, starting with "; ", or "" if there is none. */
 const char *restore_point_hint(struct cli_call *call, const struct restore_point *past);
 /* Formats "cluster …, lineage …, backup …, revision …, TIME", omitting what is unknown. */

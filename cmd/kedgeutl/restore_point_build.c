@@ -56,7 +56,7 @@ static const char *make_backend(struct building *b)
         return arena_printf(b->arena, "%s", target->reason);
     }
     const int opened = snapshot_wrapping_open(&wrapping, stored, b->past->keys);
-    b->blameless = opened != 0 && b->past->keys == NULL && strstr(name, ".age") != NULL;
+    b->blameless = opened != 0 && restore_point_lacks_key(b->past);
     const char *error =
         opened != 0 ? arena_printf(b->arena, "%s: %s", name, wrapping.reason) : install(b, wrapping.inside);
     snapshot_wrapping_close(&wrapping);

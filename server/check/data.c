@@ -1,5 +1,6 @@
 /* Checks the data directory without writing to it. */
 #include "base/error.h"
+#include "base/os/dir.h"
 #include "raft/ids.h"
 #include "server/check/steps.h"
 #include "server/startup/bootstrap.h"

@@ -97,11 +97,13 @@ def test_a_second_restore_with_a_dedicated_wal_directory(cluster, m1, m2, _):
     lineage = re.search(r"lineage (\w+)", done(m1, "restore", "--dry-run", f"--identity={cluster.key}"))[1]
     cluster.kill()
     done(m1, "restore", f"--revision={revision - 1}", f"--identity={cluster.key}")
+    cluster.start(m1)
     supervise(cluster, ["a"])
     seen = cluster.put("c")
     cluster.kill()
     done(m2, "restore", f"--revision={revision}", f"--lineage={lineage}", f"--identity={cluster.key}")
     check(list(Path(f"{m2.data}.wal/damaged").glob("*-restore/*.wal")), "the old WAL was not kept")
+    cluster.start(m2)
     supervise(cluster, ["a", "b"])
     check(cluster.put("d") > seen, "a revision was used twice")
 
@@ -162,6 +164,7 @@ def test_recover_names_the_better_choice(cluster, m1, m2, *others):
     refused(m1, "the backups have more data", "recover")
     m1.begin()
     done(m2, "recover")
+    cluster.start(m2)
     supervise(cluster, ["a", "b"])
 
 
@@ -191,6 +194,7 @@ def test_an_interrupted_recovery_loses_nothing(cluster, m1, *_):
     refused(m1, "an earlier run was interrupted", "recover", "--force")
     refused(m1, "an earlier run was interrupted", "restore", f"--identity={cluster.key}")
     done(m1, "restore", next(Path(m1.data, "damaged").glob("*-restore")))
+    cluster.start(m1)
     supervise(cluster, ["a", "b"])
 
 
