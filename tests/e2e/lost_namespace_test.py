@@ -157,7 +157,8 @@ def resource_paths(plane):
             for version, prefix in prefixes.items() for r in plane.get(prefix)["resources"] if "/" not in r["name"]}
 
 
-def compare_with_api_server(plane, member):
+def compare_once(plane, member):
+    """Returns the kinds of the objects that did not change during the comparison."""
     result = programs.ctl(member, "get", "/registry/", "--prefix", "-w", "kubernetes")
     equal("every stored value is decoded", (result.status, result.errors), (0, ""))
     paths, compared, converted = resource_paths(plane), [], []
@@ -178,8 +179,13 @@ def compare_with_api_server(plane, member):
             equal(path, stored, served)
             compared.append(kind)
     print(f"{len(compared)} objects of {len(set(compared))} kinds are equal; converted: {sorted(set(converted))}")
+    return set(compared + converted)
+
+
+def compare_with_api_server(plane, member):
+    """The controllers may still be updating the status of an object, so this repeats until each kind has been compared."""
     wanted = {"Pod", "Deployment", "Secret", "Service", "ClusterRole", "Widget", "Tenant", "APIService", "CustomResourceDefinition"}
-    equal("kinds that were not compared", wanted - set(compared + converted), set())
+    wait("every kind has been compared", lambda: wanted.difference_update(compare_once(plane, member)) or not wanted, 120)
 
 
 def lose_and_undelete(plane, member, old_owner, *source):

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Answers and events of a million rows: whatever a server sends, its own client and its gateway can read."""
+# Only in make prove: it takes half a minute of CPU.
 
 import http.client
 import json

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Every cut of a recorded run of the store opens with all that was acknowledged (tests/e2e/powerloss/).
+# Only in make prove: it takes 20 s of CPU, and powerloss_server_test.sh cuts the same code under a server.
 # POWERLOSS_SEEDS="1 2 3" for more runs.
 # shellcheck disable=SC2086
 if "$(dirname "$0")/powerloss/store" ${POWERLOSS_SEEDS:-1}; then
