@@ -1,6 +1,7 @@
 /* Builds a new backend database from the records of a snapshot. */
 #include "snapshot/build.h"
 
+#include "base/arena.h"
 #include "base/canary.h"
 #include "base/error.h"
 #include "snapshot/build_commit.h"
@@ -19,6 +20,7 @@ enum { REVISION = 17 };
 struct snapshot_build {
     struct snapshot_build_config config;
     struct backend *backend;
+    bool counting;            /* the file was adopted, so it has the snapshot's records already */
     enum backend_table table; /* the current bucket's table; BACKEND_TABLES = the bucket is skipped */
     uint64_t rows[BACKEND_TABLES];
     uint64_t index, term;     /* the snapshot's consistent index and term */
@@ -54,24 +56,32 @@ static int fail_backend(struct snapshot_build *b, int error, const char *what)
     return error;
 }
 
+static int fail_write(struct snapshot_build *b, int error)
+{
+    return fail_backend(b, error, error == ERR_DISK_FULL ? "no space left" : "cannot write");
+}
+
 /* --- commits ------------------------------------------------------------------------------------------------------ */
 
 static int commit(struct snapshot_build *b, uint64_t index, uint64_t term)
 {
     int error = build_commit_batch(&b->commit, index, term);
-    return error == 0 ? 0 : fail_backend(b, error, error == ERR_DISK_FULL ? "no space left" : "cannot write");
+    return error == 0 ? 0 : fail_write(b, error);
 }
 
 static int settle(struct snapshot_build *b)
 {
     int error = build_commit_wait(&b->commit);
-    return error == 0 ? 0 : fail_backend(b, error, error == ERR_DISK_FULL ? "no space left" : "cannot write");
+    return error == 0 ? 0 : fail_write(b, error);
 }
 
 static int add(struct snapshot_build *b, enum backend_table table, struct bytes key, struct bytes value)
 {
-    build_commit_add(&b->commit, table, key, value);
     b->rows[table]++;
+    if (b->counting) {
+        return 0;
+    }
+    build_commit_add(&b->commit, table, key, value);
     return build_commit_is_full(&b->commit) ? commit(b, 0, 0) : 0;
 }
 
@@ -153,14 +163,8 @@ static void remove_backend(const struct snapshot_build *b)
     }
 }
 
-int snapshot_build_begin(struct snapshot_build *b)
+static int open_backend(struct snapshot_build *b)
 {
-    if (b->config.into != NULL) {
-        b->backend = b->config.into;
-        build_commit_begin(&b->commit, b->backend, NULL, false);
-        return 0;
-    }
-    remove_backend(b);
     /* The file is synced only once, at the end, because nothing uses it before then. */
     const struct backend_lmdb_config config = {.path = b->config.backend, .unsafe_no_sync = true, .unchecked = true};
     char *reason = NULL;
@@ -172,6 +176,74 @@ int snapshot_build_begin(struct snapshot_build *b)
     }
     free(reason);
     return error;
+}
+
+int snapshot_build_begin(struct snapshot_build *b)
+{
+    if (b->config.into != NULL) {
+        b->backend = b->config.into;
+        build_commit_begin(&b->commit, b->backend, NULL, false);
+        return 0;
+    }
+    remove_backend(b);
+    return open_backend(b);
+}
+
+bool snapshot_build_adopt(struct snapshot_build *b, const char *path)
+{
+    b->counting = b->config.into == NULL && !b->config.disable_auth && rename(path, b->config.backend) == 0;
+    return b->counting;
+}
+
+/* The deletes that empty tables of an adopted database. */
+struct removal {
+    enum backend_table table;
+    struct arena keys;
+    struct backend_batch batch;
+};
+
+static bool remove_row(void *arg, struct bytes key, struct bytes value)
+{
+    struct removal *r = arg;
+    (void)value;
+    if (r->table != BACKEND_KEDGE || !bytes_equal(key, bytes_str("format"))) { /* a new backend has that one too */
+        uint8_t *copy = memcpy(arena_alloc(&r->keys, key.len), key.data, key.len);
+        r->batch.ops = mem_realloc(r->batch.ops, (r->batch.count + 1) * sizeof *r->batch.ops);
+        r->batch.ops[r->batch.count++] =
+            (struct backend_op){.kind = BACKEND_DELETE, .table = (uint8_t)r->table, .key = bytes_of(copy, key.len)};
+    }
+    return true;
+}
+
+static int find_removals(struct snapshot_build *b, struct removal *r)
+{
+    struct backend_read *read;
+    int error = backend_read_begin(b->backend, &read);
+    if (error != 0) {
+        return error;
+    }
+    for (r->table = 0; r->table < BACKEND_TABLES && error == 0; r->table++) {
+        if (r->table == BACKEND_KEDGE || left_out(b, r->table)) {
+            error = backend_scan(read, r->table, (struct bytes){0}, remove_row, r);
+        }
+    }
+    backend_read_end(read);
+    return error;
+}
+
+int snapshot_build_reopen(struct snapshot_build *b)
+{
+    struct removal removal = {0};
+    int error = open_backend(b);
+    if (error != 0) {
+        return error;
+    }
+    b->counting = false;
+    error = find_removals(b, &removal);
+    error = error != 0 ? error : backend_commit(b->backend, &removal.batch);
+    free(removal.batch.ops);
+    arena_free(&removal.keys);
+    return error == 0 ? 0 : fail_write(b, error);
 }
 
 static int check_counts(struct snapshot_build *b)

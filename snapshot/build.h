@@ -28,6 +28,13 @@ struct snapshot_build *snapshot_build_new(const struct snapshot_build_config *co
 /* Creates the file. Returns 0, or an error such as ERR_IO or ERR_DISK_FULL. */
 int snapshot_build_begin(struct snapshot_build *b);
 
+/* Instead of snapshot_build_begin, if the snapshot is a kedge database that nobody else needs: renames it to the new
+ * file, so that its records are only counted and not copied. False if that is not possible; nothing has changed then. */
+bool snapshot_build_adopt(struct snapshot_build *b, const char *path);
+/* Call it after the last record of an adopted database, once the caller has closed that. Removes the records that a
+ * copy would not have. 0, ERR_DISK_FULL or ERR_IO. */
+int snapshot_build_reopen(struct snapshot_build *b);
+
 /* Add the snapshot's content, in its order. Buckets that etcd does not have are skipped, and so is the `kedge`
  * table. 0, ERR_CORRUPT_DATA (the snapshot), ERR_DISK_FULL or ERR_IO. */
 int snapshot_build_bucket(struct snapshot_build *b, struct bytes name);

@@ -5,7 +5,6 @@
 #include "base/error.h"
 #include "base/text/redact.h"
 #include "kv/backend/lmdb/lmdb_file.h"
-#include "snapshot/bbolt/checksum.h"
 #include "snapshot/fetch.h"
 #include "snapshot/s3/object_url.h"
 #include "snapshot/stream/wrapping.h"
@@ -15,9 +14,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* A larger file's checksum is computed in parallel with reading it. A smaller file's is verified first. */
-enum { LARGE = 16 << 20 };
-
 struct snapshot_input {
     char *path;
     char *name; /* for messages: the path without a URL's secrets */
@@ -26,8 +22,6 @@ struct snapshot_input {
     struct snapshot_source *source; /* the file, the caller's source, or the decoded content of either */
     struct snapshot_wrapping wrapping;
     struct snapshot_reader *reader; /* for a bbolt file; NULL for LMDB, which uses `backend` below */
-    bool beside;                    /* the first step must start the checksum thread */
-    struct snapshot_checksum *checksum;
 
     struct backend *backend;
     struct backend_read *view;
@@ -38,7 +32,6 @@ struct snapshot_input {
 
     int error_number;
     char reason[1024];
-    char checksum_mismatch[SNAPSHOT_CHECKSUM_TEXT]; /* "" unless the checksum thread found the SHA-256 wrong */
 };
 
 /* The state of one slice of a table scan. */
@@ -151,10 +144,21 @@ int snapshot_input_open(const char *path, struct snapshot_source *source, const 
         return error;
     }
     input->kind = input->source->size % SECTOR == CHECKSUM ? SNAPSHOT_INPUT_BACKUP : SNAPSHOT_INPUT_BBOLT;
-    input->beside = verify && input->kind == SNAPSHOT_INPUT_BACKUP && input->source == &input->file.source &&
-                    input->source->size > LARGE;
-    input->reader = snapshot_reader_new(input->source, verify && !input->beside);
+    input->reader = snapshot_reader_new(input->source, verify);
+    if (source == NULL) {
+        snapshot_reader_verify_in_parallel(input->reader, input->source == &input->file.source);
+    }
     return 0;
+}
+
+void snapshot_input_unlock(struct snapshot_input *input)
+{
+    if (input->view != NULL) {
+        backend_read_end(input->view);
+    }
+    backend_close(input->backend);
+    input->view = NULL;
+    input->backend = NULL;
 }
 
 void snapshot_input_close(struct snapshot_input *input)
@@ -162,15 +166,9 @@ void snapshot_input_close(struct snapshot_input *input)
     if (input == NULL) {
         return;
     }
-    snapshot_checksum_abandon(input->checksum);
     snapshot_reader_free(input->reader);
     snapshot_wrapping_close(&input->wrapping);
-    if (input->view != NULL) {
-        backend_read_end(input->view);
-    }
-    if (input->backend != NULL) {
-        backend_close(input->backend);
-    }
+    snapshot_input_unlock(input);
     snapshot_file_close(&input->file);
     buffer_free(&input->cursor);
     free(input->path);
@@ -231,30 +229,10 @@ static int backend_step(struct snapshot_input *input, struct snapshot_visitor *v
     return SNAPSHOT_DONE;
 }
 
-/* Waits for the checksum. A mismatch takes precedence over any other error, because it is the likely cause. */
-static int end_checksum(struct snapshot_input *input, int result)
-{
-    char reason[SNAPSHOT_CHECKSUM_TEXT];
-    struct snapshot_checksum *checksum = input->checksum;
-    input->checksum = NULL;
-    int error = checksum == NULL ? 0 : snapshot_checksum_end(checksum, reason);
-    if (error == ERR_CORRUPT_DATA) {
-        snprintf(input->checksum_mismatch, sizeof input->checksum_mismatch, "%s", reason);
-    }
-    return error == 0 ? result : fail(input, error, reason);
-}
-
 int snapshot_input_step(struct snapshot_input *input, struct snapshot_visitor *visitor, size_t rows)
 {
     if (input->reader == NULL) {
         return backend_step(input, visitor, rows);
-    }
-    if (input->beside) {
-        input->beside = false;
-        input->checksum = snapshot_checksum_begin(input->source);
-        if (input->checksum == NULL) {
-            return fail(input, ERR_AGAIN, "cannot start a thread to verify the checksum");
-        }
     }
     int result = snapshot_reader_step(input->reader, visitor, rows);
     const char *reason = snapshot_reader_reason(input->reader),
@@ -264,7 +242,7 @@ int snapshot_input_step(struct snapshot_input *input, struct snapshot_visitor *v
     } else if (result < 0 && reason[0] != '\0') {
         fail(input, result, reason);
     }
-    return result == SNAPSHOT_MORE ? result : end_checksum(input, result);
+    return result;
 }
 
 void snapshot_input_map(struct snapshot_input *input)
@@ -293,9 +271,6 @@ int snapshot_input_errno(const struct snapshot_input *input)
 
 const char *snapshot_input_checksum_mismatch(const struct snapshot_input *input)
 {
-    if (input->checksum_mismatch[0] != '\0') {
-        return input->checksum_mismatch;
-    }
     return input->reader == NULL ? NULL : snapshot_reader_checksum_mismatch(input->reader);
 }
 

@@ -29,6 +29,9 @@ struct snapshot_input;
 int snapshot_input_open(const char *path, struct snapshot_source *source, const struct age_keys *keys, bool verify,
                         struct snapshot_input **out);
 void snapshot_input_close(struct snapshot_input *input); /* NULL is allowed */
+/* Closes a kedge database after the last step, so that it can be opened for writing. snapshot_input_bytes is no longer
+ * available then. */
+void snapshot_input_unlock(struct snapshot_input *input);
 
 /* Memory-maps the file (snapshot_file_map). For the tools only; call it before the first step. */
 void snapshot_input_map(struct snapshot_input *input);

@@ -50,6 +50,9 @@ static int begin(struct snapshot_install *i)
     }
     i->source = source;
     i->reader = snapshot_reader_new(source, i->config.verify);
+    if (i->config.threaded) {
+        snapshot_reader_verify_in_parallel(i->reader, false);
+    }
     return snapshot_build_begin(i->build);
 }
 
@@ -69,7 +72,7 @@ struct snapshot_install *snapshot_install_new(const struct snapshot_install_conf
     i->config = *config;
     i->file.fd = -1;
     const struct snapshot_build_config build = {
-        .snapshot = config->snapshot, .backend = config->backend, .into = config->into};
+        .snapshot = config->snapshot, .backend = config->backend, .into = config->into, .threaded = config->threaded};
     i->build = snapshot_build_new(&build);
     return i;
 }

@@ -18,6 +18,7 @@ struct snapshot_install_config {
     struct snapshot_source *source;
     struct backend *into; /* must be empty */
     bool verify;          /* check the snapshot's trailing SHA-256, if it has one */
+    bool threaded;        /* for tools: other threads compute the SHA-256 and write the records */
     /* The consistent index and term of the new database. A snapshot with a higher index is refused. index 0 = use
      * the snapshot's own. */
     uint64_t index, term;

@@ -35,6 +35,7 @@ struct snapshot_restore {
     struct restore_place place;
     struct restore_log log; /* the new membership and WAL */
     struct snapshot_build *build;
+    bool adopted; /* the input's file has become the new database */
 
     struct snapshot_restore_result result;
     char reason[1100];
@@ -108,11 +109,14 @@ static int begin_build(struct snapshot_restore *r)
                                                  .bump_revision = r->config.bump_revision,
                                                  .threaded = r->config.into == NULL};
     int error = r->config.into != NULL ? 0 : restore_place_make(&r->place);
-    if (error == 0) {
-        r->build = snapshot_build_new(&config);
-        error = snapshot_build_begin(r->build);
+    if (error != 0) {
+        return error;
     }
-    return error;
+    bool keeps_all = r->cut == NULL && !r->config.no_leases;
+    r->build = snapshot_build_new(&config);
+    r->adopted = r->config.may_take_file && r->result.kind == SNAPSHOT_INPUT_LMDB && keeps_all &&
+                 snapshot_build_adopt(r->build, r->config.file);
+    return r->adopted ? 0 : snapshot_build_begin(r->build);
 }
 
 static int visit_bucket(struct snapshot_visitor *visitor, struct bytes name)
@@ -268,6 +272,10 @@ static int finish(struct snapshot_restore *r)
     int error = judge(r, &facts);
     if (error == 0) {
         take_facts(r, &facts);
+    }
+    if (error == 0 && r->adopted) {
+        snapshot_input_unlock(r->input);
+        error = snapshot_build_reopen(r->build);
     }
     return error != 0 || r->config.dry_run ? error : write_directory(r);
 }

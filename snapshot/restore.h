@@ -43,6 +43,9 @@ struct snapshot_restore_config {
     const struct age_keys *keys;    /* for an encrypted file; NULL = none */
     bool map_file;                  /* for tools: see snapshot_input_map */
     bool skip_hash_check;           /* accept a bbolt file whose trailing SHA-256 is missing or wrong */
+    /* The file is a temporary kedge database. The restore may move it into the data directory instead of copying its
+     * records, so it may be gone afterwards, even after an error. */
+    bool may_take_file;
 
     /* Turns authentication off in the restored data. Users and roles are kept either way. */
     bool disable_auth;

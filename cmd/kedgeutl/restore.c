@@ -292,6 +292,7 @@ static int restore_past(struct cli_call *call, struct snapshot_restore_config *c
     status = status != CLI_OK ? status : restore_point_reach(call, call->args[0], backend, &past);
     if (status == CLI_OK) {
         config->file = past.file;
+        config->may_take_file = past.may_take_file;
         config->keys = past.keys;
         config->at_revision = past.at_revision;
         config->parent_lineage = past.backup != NULL ? past.backup->lineage.id : 0;

@@ -38,6 +38,7 @@ struct restore_point {
     struct backup_plan plan;
 
     struct scratch scratch; /* holds the temporary database */
+    bool may_take_file;     /* that database is compact enough to become a member's (snapshot_restore_config) */
 };
 
 /* Reads --revision and --at. Returns CLI_OK, or prints an error and returns an exit status. */

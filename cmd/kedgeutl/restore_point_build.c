@@ -27,8 +27,11 @@ static bool is_stopped(const struct building *b)
 
 static const char *install(struct building *b, struct snapshot_source *source)
 {
-    const struct snapshot_install_config config = {
-        .snapshot = b->past->backup->name, .backend = b->past->file, .source = source, .verify = true};
+    const struct snapshot_install_config config = {.snapshot = b->past->backup->name,
+                                                   .backend = b->past->file,
+                                                   .source = source,
+                                                   .verify = true,
+                                                   .threaded = true};
     struct snapshot_install *install = snapshot_install_new(&config);
     int result = SNAPSHOT_MORE;
     while (result == SNAPSHOT_MORE && !is_stopped(b)) {
@@ -73,15 +76,29 @@ static bool show_progress(struct backup_rebuild *rebuild, size_t segments_done)
     return !is_stopped(b);
 }
 
-static const char *apply_segments(struct building *b)
+/* A replay leaves free and half-empty pages, which count toward the member's quota. A copy of the records has none. */
+static bool is_compact(struct backend_stats before, struct backend_stats after)
 {
-    /* No syncs: the database is copied, and removed afterwards. */
-    const struct backend_lmdb_config config = {.path = b->past->file, .unsafe_no_sync = true};
+    enum { SPARE_PART = 8, SPARE_BYTES = 256 << 10 };
+    uint64_t least = before.size_bytes < after.size_in_use_bytes ? before.size_bytes : after.size_in_use_bytes;
+    return after.size_bytes <= least + least / SPARE_PART + SPARE_BYTES;
+}
+
+static const char *apply_segments(struct building *b, bool *compact)
+{
+    /* No syncs, because a restore syncs the database if it keeps it. The replay verifies the records as it loads them. */
+    const struct backend_lmdb_config config = {.path = b->past->file, .unsafe_no_sync = true, .check_later_above = 1};
     struct backend *backend = NULL;
     char *reason = NULL;
+    const char *error;
     int opened = backend_open_lmdb(&config, &backend, &reason);
-    const char *error = opened == 0 ? backup_rebuild(&b->rebuild, backend, b->arena)
-                                    : arena_printf(b->arena, "%s", reason != NULL ? reason : error_text(opened));
+    if (opened == 0) {
+        const struct backend_stats before = backend_stats(backend);
+        error = backup_rebuild(&b->rebuild, backend, b->arena);
+        *compact = is_compact(before, backend_stats(backend));
+    } else {
+        error = arena_printf(b->arena, "%s", reason != NULL ? reason : error_text(opened));
+    }
     if (progress_is_shown(&b->progress)) {
         fprintf(stderr, "\r\033[K");
     }
@@ -104,7 +121,7 @@ static const char *build_backend(struct building *b, const char *backend, struct
     if (error != NULL && !b->blameless && past->backup + 1 < lineage->backups + lineage->backup_count) {
         return arena_printf(b->arena, "%s" RESTORE_POINT_OLDER_BACKUP_HINT, error, past->backup[1].name);
     }
-    return error != NULL ? error : apply_segments(b);
+    return error != NULL ? error : apply_segments(b, &past->may_take_file);
 }
 
 /* A segment from an older release can be checked against the history only at its recorded points in time, and a replay

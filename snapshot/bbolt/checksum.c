@@ -6,59 +6,145 @@
 #include "base/os/thread.h"
 #include <openssl/evp.h>
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { PIECE = 256 << 10 };
+/* GAP: the most that an offer may skip. A reader skips the branch pages that it has read ahead of their leaves. */
+enum { CHUNK = 1 << 20, RING = 8 * CHUNK, GAP = 256 << 10 };
 
 struct snapshot_checksum {
     struct snapshot_source *source;
+    uint64_t end; /* of the bytes to hash */
+    bool shared;
+    uint8_t *ring;   /* the byte at offset N waits at N % RING; the thread's own chunk if `shared` */
+    uint64_t filled; /* the caller has put all bytes before this offset into the ring */
     pthread_t thread;
-    atomic_bool give_up;
-    int error, error_number;
-    uint8_t said[SNAPSHOT_CHECKSUM_BYTES], is[EVP_MAX_MD_SIZE];
+    int error, error_number; /* the thread's, until it is joined */
+    uint8_t is[EVP_MAX_MD_SIZE];
+
+    pthread_mutex_t lock; /* protects the fields below */
+    pthread_cond_t changed;
+    uint64_t ready, hashed; /* the thread may hash up to `ready` */
+    bool canceled;
 };
 
-static int digest_all(struct snapshot_checksum *c, EVP_MD_CTX *digest, uint8_t *piece)
+static size_t chunk_len(uint64_t at, uint64_t end)
 {
-    uint64_t end = c->source->size - SNAPSHOT_CHECKSUM_BYTES;
-    int error = 0;
-    for (uint64_t at = 0; at < end && error == 0 && !atomic_load(&c->give_up);) {
-        size_t len = end - at < PIECE ? (size_t)(end - at) : PIECE;
-        const uint8_t *map = c->source->map;
-        error = map != NULL ? 0 : c->source->read(c->source, at, piece, len, &c->error_number);
-        if (error == 0) {
-            CHECK(EVP_DigestUpdate(digest, map != NULL ? map + at : piece, len) == 1);
-        }
-        at += len;
+    uint64_t rest = CHUNK - at % CHUNK;
+    return (size_t)(end - at < rest ? end - at : rest);
+}
+
+/* --- the thread --------------------------------------------------------------------------------------------------- */
+
+/* Releases the bytes before `at`, and waits for the chunk there. False if the verification is canceled. */
+static bool await_chunk(struct snapshot_checksum *c, uint64_t at)
+{
+    pthread_mutex_lock(&c->lock);
+    c->hashed = at;
+    pthread_cond_signal(&c->changed);
+    while (c->ready == at && !c->canceled) {
+        pthread_cond_wait(&c->changed, &c->lock);
     }
-    return error != 0 ? error : c->source->read(c->source, end, c->said, sizeof c->said, &c->error_number);
+    bool canceled = c->canceled;
+    pthread_mutex_unlock(&c->lock);
+    return !canceled;
+}
+
+/* NULL after a read error. */
+static const uint8_t *chunk_at(struct snapshot_checksum *c, uint64_t at, size_t len)
+{
+    if (!c->shared) {
+        return c->ring + at % RING;
+    }
+    if (c->source->map != NULL) {
+        return c->source->map + at;
+    }
+    c->error = c->source->read(c->source, at, c->ring, len, &c->error_number);
+    return c->error == 0 ? c->ring : NULL;
 }
 
 static void *run(void *arg)
 {
     struct snapshot_checksum *c = arg;
     EVP_MD_CTX *digest = EVP_MD_CTX_new();
-    uint8_t *piece = mem_alloc(PIECE);
     CHECK(digest != NULL && EVP_DigestInit_ex(digest, EVP_sha256(), NULL) == 1);
-    c->error = digest_all(c, digest, piece);
+    for (uint64_t at = 0; at < c->end && c->error == 0 && await_chunk(c, at); at += CHUNK) {
+        size_t len = chunk_len(at, c->end);
+        const uint8_t *chunk = chunk_at(c, at, len);
+        CHECK(chunk == NULL || EVP_DigestUpdate(digest, chunk, len) == 1);
+    }
     CHECK(EVP_DigestFinal_ex(digest, c->is, NULL) == 1);
     EVP_MD_CTX_free(digest);
-    free(piece);
     return NULL;
 }
 
-struct snapshot_checksum *snapshot_checksum_begin(struct snapshot_source *source)
+/* --- the caller --------------------------------------------------------------------------------------------------- */
+
+/* Hands over the chunk that was just filled, and waits until the ring has space for the next one. */
+static void hand_over(struct snapshot_checksum *c)
+{
+    pthread_mutex_lock(&c->lock);
+    c->ready = c->filled;
+    pthread_cond_signal(&c->changed);
+    while (c->filled - c->hashed > RING - CHUNK) {
+        pthread_cond_wait(&c->changed, &c->lock);
+    }
+    pthread_mutex_unlock(&c->lock);
+}
+
+/* Fills the ring up to offset `until`, from `data`, or from the source if that is NULL. */
+static int fill(struct snapshot_checksum *c, uint64_t until, const uint8_t *data, int *error_number)
+{
+    while (c->filled < until) {
+        uint8_t *to = c->ring + c->filled % RING;
+        size_t len = chunk_len(c->filled, until);
+        if (data != NULL) {
+            memcpy(to, data, len);
+            data += len;
+        } else if (c->source->read(c->source, c->filled, to, len, error_number) != 0) {
+            return ERR_IO;
+        }
+        c->filled += len;
+        if (c->filled % CHUNK == 0 || c->filled == c->end) {
+            hand_over(c);
+        }
+    }
+    return 0;
+}
+
+static void release(struct snapshot_checksum *c)
+{
+    pthread_mutex_destroy(&c->lock);
+    pthread_cond_destroy(&c->changed);
+    free(c->ring);
+    free(c);
+}
+
+struct snapshot_checksum *snapshot_checksum_begin(struct snapshot_source *source, bool shared)
 {
     struct snapshot_checksum *c = mem_zalloc(sizeof *c);
     CHECK(source->size >= SNAPSHOT_CHECKSUM_BYTES);
     c->source = source;
+    c->end = source->size - SNAPSHOT_CHECKSUM_BYTES;
+    c->shared = shared;
+    c->ring = mem_alloc(shared ? CHUNK : RING);
+    c->filled = c->ready = shared ? c->end : 0;
+    pthread_mutex_init(&c->lock, NULL);
+    pthread_cond_init(&c->changed, NULL);
     if (thread_try_start(&c->thread, "checksum", run, c) != 0) {
-        free(c);
+        release(c);
         return NULL;
     }
     return c;
+}
+
+void snapshot_checksum_offer(struct snapshot_checksum *c, uint64_t offset, struct bytes bytes)
+{
+    int ignored; /* snapshot_checksum_end repeats a failed read, and reports it */
+    CHECK(offset <= c->end && bytes.len <= c->end - offset);
+    if (offset <= c->filled + GAP && offset + bytes.len > c->filled && fill(c, offset, NULL, &ignored) == 0) {
+        fill(c, offset + bytes.len, bytes.data + (c->filled - offset), &ignored);
+    }
 }
 
 void snapshot_checksum_text(const uint8_t said[SNAPSHOT_CHECKSUM_BYTES], const uint8_t is[SNAPSHOT_CHECKSUM_BYTES],
@@ -77,23 +163,35 @@ void snapshot_checksum_text(const uint8_t said[SNAPSHOT_CHECKSUM_BYTES], const u
 
 int snapshot_checksum_end(struct snapshot_checksum *c, char reason[SNAPSHOT_CHECKSUM_TEXT])
 {
+    uint8_t said[SNAPSHOT_CHECKSUM_BYTES];
+    int number = 0, error = fill(c, c->end, NULL, &number);
+    error = error != 0 ? error : c->source->read(c->source, c->end, said, sizeof said, &number);
+    if (error != 0) {
+        snprintf(reason, SNAPSHOT_CHECKSUM_TEXT, "%s", strerror(number));
+        snapshot_checksum_abandon(c);
+        return error;
+    }
     CHECK(pthread_join(c->thread, NULL) == 0);
-    int error = c->error;
+    error = c->error;
     if (error != 0) {
         snprintf(reason, SNAPSHOT_CHECKSUM_TEXT, "%s", strerror(c->error_number));
-    } else if (memcmp(c->said, c->is, sizeof c->said) != 0) {
-        snapshot_checksum_text(c->said, c->is, reason);
+    } else if (memcmp(said, c->is, sizeof said) != 0) {
+        snapshot_checksum_text(said, c->is, reason);
         error = ERR_CORRUPT_DATA;
     }
-    free(c);
+    release(c);
     return error;
 }
 
 void snapshot_checksum_abandon(struct snapshot_checksum *c)
 {
-    char ignored[SNAPSHOT_CHECKSUM_TEXT];
-    if (c != NULL) {
-        atomic_store(&c->give_up, true);
-        snapshot_checksum_end(c, ignored);
+    if (c == NULL) {
+        return;
     }
+    pthread_mutex_lock(&c->lock);
+    c->canceled = true;
+    pthread_cond_signal(&c->changed);
+    pthread_mutex_unlock(&c->lock);
+    CHECK(pthread_join(c->thread, NULL) == 0);
+    release(c);
 }

@@ -9,6 +9,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* A smaller file's checksum is not worth a thread. */
+enum { LARGE = 16 << 20 };
+
 struct snapshot_reader *snapshot_reader_new(struct snapshot_source *source, bool verify)
 {
     struct snapshot_reader *r = mem_zalloc(sizeof *r);
@@ -18,11 +21,18 @@ struct snapshot_reader *snapshot_reader_new(struct snapshot_source *source, bool
     return r;
 }
 
+void snapshot_reader_verify_in_parallel(struct snapshot_reader *r, bool shared)
+{
+    r->in_parallel = true;
+    r->shared = shared;
+}
+
 void snapshot_reader_free(struct snapshot_reader *r)
 {
     if (r == NULL) {
         return;
     }
+    snapshot_checksum_abandon(r->checksum);
     EVP_MD_CTX_free(r->digest);
     reader_tree_close(&r->root);
     reader_tree_close(&r->bucket);
@@ -75,6 +85,9 @@ int reader_fetch(struct snapshot_reader *r, uint64_t offset, size_t len, struct 
         r->window.len = (size_t)want;
         r->window_offset = offset;
         r->progress = offset + want > r->progress ? offset + want : r->progress;
+        if (r->checksum != NULL) {
+            snapshot_checksum_offer(r->checksum, offset, buffer_bytes(&r->window));
+        }
     }
     *out = bytes_of(r->window.data + (offset - r->window_offset), len);
     return 0;
@@ -146,6 +159,36 @@ static int root_open(struct snapshot_reader *r)
     return reader_tree_open(r, &r->root, r->meta.root);
 }
 
+/* Without a thread, the checksum is verified first. */
+static bool start_checksum_thread(struct snapshot_reader *r)
+{
+    if (r->in_parallel && r->verify && r->has_checksum && r->source->size > LARGE) {
+        r->checksum = snapshot_checksum_begin(r->source, r->shared);
+    }
+    return r->checksum != NULL;
+}
+
+/* A mismatch takes precedence over any other corruption, because it is the likely cause. */
+static int end_checksum_thread(struct snapshot_reader *r, int result)
+{
+    char reason[SNAPSHOT_CHECKSUM_TEXT];
+    struct snapshot_checksum *checksum = r->checksum;
+    r->checksum = NULL;
+    if (result == ERR_IO || result == ERR_DISK_FULL) {
+        snapshot_checksum_abandon(checksum);
+        return result;
+    }
+    int error = snapshot_checksum_end(checksum, reason);
+    if (error == ERR_CORRUPT_DATA) {
+        snprintf(r->checksum_mismatch, sizeof r->checksum_mismatch, "%s", reason);
+        return reader_refuse(r, r->snapshot_bytes, "%s", reason);
+    }
+    if (error != 0) {
+        snprintf(r->reason, sizeof r->reason, "%s", reason);
+    }
+    return error != 0 ? error : result;
+}
+
 /* Runs one step of the current phase. Returns SNAPSHOT_MORE, SNAPSHOT_DONE after the last phase, or an error. */
 static int advance(struct snapshot_reader *r, struct snapshot_visitor *visitor, size_t *rows)
 {
@@ -153,7 +196,7 @@ static int advance(struct snapshot_reader *r, struct snapshot_visitor *visitor, 
     switch (r->phase) {
     case READER_OPEN:
         result = reader_open(r);
-        r->phase = READER_CHECKSUM;
+        r->phase = result == 0 && start_checksum_thread(r) ? READER_FREELIST : READER_CHECKSUM;
         return result != 0 ? result : SNAPSHOT_MORE;
     case READER_CHECKSUM:
         result = reader_checksum_step(r);
@@ -188,7 +231,7 @@ int snapshot_reader_step(struct snapshot_reader *r, struct snapshot_visitor *vis
     while (result == SNAPSHOT_MORE && rows > 0) {
         result = advance(r, visitor, &rows);
     }
-    return result;
+    return result == SNAPSHOT_MORE || r->checksum == NULL ? result : end_checksum_thread(r, result);
 }
 
 /* --- getters ------------------------------------------------------------------------------------------------------ */

@@ -27,6 +27,9 @@ struct snapshot_reader;
 /* verify: check the SHA-256 at the end, if there is one, before anything else. */
 struct snapshot_reader *snapshot_reader_new(struct snapshot_source *source, bool verify);
 void snapshot_reader_free(struct snapshot_reader *r); /* NULL is allowed */
+/* Has another thread check the SHA-256 of a large file while the records are read. The visitor then gets records before
+ * the file is known to be intact. shared: the source allows concurrent reads. Call it before the first step. */
+void snapshot_reader_verify_in_parallel(struct snapshot_reader *r, bool shared);
 
 /* Reads about `rows` records, or hashes a few MiB. Returns SNAPSHOT_MORE; SNAPSHOT_DONE if the whole file was read
  * and is valid; ERR_CORRUPT_DATA or ERR_IO (see snapshot_reader_reason); or the visitor's result. */

@@ -58,6 +58,8 @@ struct snapshot_reader {
     uint8_t *reached, *freed; /* a bit for each page */
     EVP_MD_CTX *digest;
     uint64_t digested, progress;
+    bool in_parallel, shared;           /* from snapshot_reader_verify_in_parallel */
+    struct snapshot_checksum *checksum; /* the thread that replaces `digest`, while it runs */
 
     uint64_t window_offset;
     struct buffer window;

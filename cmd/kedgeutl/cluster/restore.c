@@ -83,6 +83,7 @@ static void note_own_backups(const struct site *site, struct takeover *t)
 static int restore_from(struct cli_call *call, struct site *site, const char *where, const struct restore_point *past)
 {
     struct takeover t = {.source = {.file = past->file,
+                                    .may_take_file = past->may_take_file,
                                     .keys = past->keys,
                                     .at_revision = past->at_revision,
                                     .parent_lineage = past->backup != NULL ? past->backup->lineage.id : 0,

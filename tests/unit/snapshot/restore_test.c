@@ -279,6 +279,121 @@ static void test_a_backend_of_kedge_is_a_source_too(void **state)
     free(copy);
 }
 
+static bool dump_row(void *arg, struct bytes key, struct bytes value)
+{
+    buffer_printf(arg, "%zu %zu ", key.len, value.len);
+    buffer_append(arg, key.data, key.len);
+    if (value.len > 0) {
+        buffer_append(arg, value.data, value.len);
+    }
+    return true;
+}
+
+static void dump_tables(const char *path, struct buffer *out)
+{
+    const struct backend_lmdb_config config = {.path = path, .map_bytes = 1 << 28, .read_only = true};
+    struct backend *backend;
+    struct backend_read *read;
+    assert_int_equal(backend_open_lmdb(&config, &backend, NULL), 0);
+    assert_int_equal(backend_read_begin(backend, &read), 0);
+    for (enum backend_table table = 0; table < BACKEND_TABLES; table++) {
+        buffer_printf(out, "%s\n", backend_table_name(table));
+        assert_int_equal(backend_scan(read, table, (struct bytes){0}, dump_row, out), 0);
+    }
+    backend_read_end(read);
+    backend_close(backend);
+}
+
+static ino_t inode_of(const char *path)
+{
+    struct stat about;
+    return stat(path, &about) == 0 ? about.st_ino : 0;
+}
+
+/* Replaces the file with a kedge database that has records of its own cluster and member. */
+static void make_temporary_database(const struct bed *bed)
+{
+    struct snapshot_restore_config config = settings(bed);
+    char *path = mem_printf("%s/member/snap/db", bed->dir);
+    config.token = "old";
+    config.bump_revision = 3;
+    write_file(bed->file, buffer_bytes(&bed->sample));
+    assert_int_equal(run(&config, NULL), SNAPSHOT_DONE);
+    assert_int_equal(rename(path, bed->file), 0);
+    remove_tree(bed->dir);
+    free(path);
+
+    struct backend_op ops[] = {{BACKEND_PUT, BACKEND_MEMBERS_REMOVED, bytes_str("abc"), bytes_str("removed")},
+                               {BACKEND_PUT, BACKEND_KEDGE, bytes_str("stale"), bytes_str("record")}};
+    const struct backend_batch batch = {.ops = ops, .count = 2, .index = 900, .term = 9};
+    const struct backend_lmdb_config lmdb = {.path = bed->file, .map_bytes = 1 << 28, .unsafe_no_sync = true};
+    struct backend *backend;
+    assert_int_equal(backend_open_lmdb(&lmdb, &backend, NULL), 0);
+    assert_int_equal(backend_commit(backend, &batch), 0);
+    backend_close(backend);
+}
+
+/* Restores a temporary database once as a copy and once with may_take_file, and compares all records. */
+static void check_taking(const struct bed *bed, struct snapshot_restore_config config, bool is_taken)
+{
+    struct buffer dumps[2] = {{0}};
+    char *path = mem_printf("%s/member/snap/db", bed->dir);
+    make_temporary_database(bed);
+    const ino_t source = inode_of(bed->file);
+    for (int i = 0; i < 2; i++) {
+        config.may_take_file = i == 1;
+        assert_int_equal(run(&config, NULL), SNAPSHOT_DONE);
+        assert_int_equal(inode_of(config.may_take_file && is_taken ? path : bed->file), source);
+        dump_tables(path, &dumps[i]);
+        remove_tree(bed->dir);
+    }
+    assert_int_equal(dumps[1].len, dumps[0].len);
+    assert_memory_equal(dumps[1].data, dumps[0].data, dumps[0].len);
+    buffer_free(&dumps[0]);
+    buffer_free(&dumps[1]);
+    free(path);
+}
+
+static void test_a_database_that_is_taken_has_the_same_records_as_a_copy(void **state)
+{
+    const struct bed *bed = *state;
+    const struct snapshot_takeover takeover = {.cluster_id = 7};
+    struct snapshot_restore_config config = settings(bed);
+    check_taking(bed, config, true);
+    config.bump_revision = 1000;
+    config.takeover = &takeover;
+    check_taking(bed, config, true);
+}
+
+static void test_a_database_is_copied_if_its_records_change(void **state)
+{
+    const struct bed *bed = *state;
+    struct snapshot_restore_config config = settings(bed);
+    struct snapshot_restore_result result;
+    config.dry_run = true;
+    assert_int_equal(run(&config, &result), SNAPSHOT_DONE);
+    for (int change = 0; change < 3; change++) {
+        config = settings(bed);
+        config.no_leases = change == 0;
+        config.disable_auth = change == 1;
+        config.at_revision = change == 2 ? result.status.revision + 3 : 0;
+        check_taking(bed, config, false);
+    }
+}
+
+static void test_a_refusal_after_taking_a_database_leaves_nothing(void **state)
+{
+    const struct bed *bed = *state;
+    struct snapshot_restore_config config = settings(bed);
+    make_temporary_database(bed);
+    const unsigned before = others(bed->folder); /* a lock file, where /dev/shm is not writable */
+    config.may_take_file = true;
+    config.bump_revision = INT64_MAX;
+    assert_int_equal(run(&config, NULL), ERR_INVALID);
+    assert_int_equal(inode_of(bed->file), 0);
+    assert_int_equal(others(bed->folder), before);
+}
+
 /* --- what is refused ---------------------------------------------------------------------------------------------- */
 
 static void test_refusals_leave_nothing(void **state)
@@ -490,6 +605,10 @@ int main(void)
                                         close_bed),
         cmocka_unit_test_setup_teardown(test_the_log_may_be_told_to_stand_where_it_does_anyway, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_a_backend_of_kedge_is_a_source_too, open_bed, close_bed),
+        cmocka_unit_test_setup_teardown(test_a_database_that_is_taken_has_the_same_records_as_a_copy, open_bed,
+                                        close_bed),
+        cmocka_unit_test_setup_teardown(test_a_database_is_copied_if_its_records_change, open_bed, close_bed),
+        cmocka_unit_test_setup_teardown(test_a_refusal_after_taking_a_database_leaves_nothing, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_refusals_leave_nothing, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_what_an_interrupted_restore_left_is_taken_away, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_damaged_snapshot_files_are_refused_with_a_reason, open_bed, close_bed),
