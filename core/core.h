@@ -195,6 +195,9 @@ typedef int core_who(void *owner, struct auth_who *who);
 struct core_range {
     struct kv_range range; /* open if done gets 0; the caller then reads it and calls kv_range_end */
     void (*done)(struct core_range *range, int error);
+    /* Called if the range needs records that are not in memory before it is resolved. Prefetch them (kv_range_fetch),
+     * and call core_range_resume in a later turn. NULL = the core waits for the disk. */
+    void (*cold)(struct core_range *range);
     core_who *who; /* NULL = anonymous, which is denied while auth is enabled */
     void *owner;
     uint64_t agreed_ns; /* out: see core_request.agreed_ns */
@@ -210,6 +213,7 @@ struct core_range {
 
 /* The request must have passed kv_check_range, and must live until kv_range_end. */
 int core_range(struct core *core, struct core_range *range, const Etcdserverpb__RangeRequest *request);
+void core_range_resume(struct core_range *range);
 void core_range_cancel(struct core_range *range); /* only before done is called */
 
 /* --- read-only txns ----------------------------------------------------------------------------------------------- */

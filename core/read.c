@@ -10,7 +10,7 @@
 #define STEP_COST 8 /* the fixed cost of a step, in the units of KV_BUDGET */
 #define MAX_ASKED 2 /* concurrent ReadIndex requests */
 
-enum read_state { READ_NONE, READ_BARRIER, READ_READY, READ_RUNNING, READ_OPEN };
+enum read_state { READ_NONE, READ_BARRIER, READ_READY, READ_RUNNING, READ_COLD, READ_OPEN };
 
 /* --- barriers ----------------------------------------------------------------------------------------------------- */
 
@@ -261,6 +261,13 @@ int core_range(struct core *core, struct core_range *range, const Etcdserverpb__
     return 0;
 }
 
+void core_range_resume(struct core_range *range)
+{
+    CHECK(range->state == READ_COLD);
+    range->state = READ_RUNNING;
+    list_push_back(&range->core->reads.ranges, &range->node);
+}
+
 void core_range_cancel(struct core_range *range)
 {
     switch (range->state) {
@@ -269,6 +276,9 @@ void core_range_cancel(struct core_range *range)
         break;
     case READ_RUNNING:
         list_remove(&range->node);
+        kv_range_end(&range->range);
+        break;
+    case READ_COLD:
         kv_range_end(&range->range);
         break;
     case READ_READY:
@@ -296,7 +306,20 @@ static int start_range(struct core *core, struct core_range *range)
     return error != 0 ? error : kv_range_start(core->kv, range->request, &range->range);
 }
 
-/* Runs one slice of a range. *cost includes the response. Returns true if it is finished and out of the list. */
+/* Lets the caller prefetch the range's records. Returns true if the range is out of the list meanwhile. */
+static bool pause_range(struct core_range *range)
+{
+    if (range->cold == NULL) {
+        kv_fetch_end(kv_range_fetch(&range->range));
+        return false;
+    }
+    list_remove(&range->node);
+    range->state = READ_COLD;
+    range->cold(range);
+    return true;
+}
+
+/* Runs one slice of a range. *cost includes the response. Returns true if it is out of the list. */
 static bool range_step(struct core *core, struct list *node, uint64_t *cost)
 {
     struct core_range *range = container_of(node, struct core_range, node);
@@ -310,6 +333,9 @@ static bool range_step(struct core *core, struct list *node, uint64_t *cost)
         *cost = KV_BUDGET;
         if (error == KV_MORE) {
             return false;
+        }
+        if (error == KV_COLD) {
+            return pause_range(range);
         }
         if (2 * range->range.kvs < KV_BUDGET) {
             *cost = STEP_COST + 2 * range->range.kvs;

@@ -29,25 +29,26 @@ int64_t kv_oldest_pin(const struct kv *kv)
 
 /* --- records ------------------------------------------------------------------------------------------------------ */
 
-static int row_from_backend(struct kv *kv, struct row_reader *rows, struct revision revision, struct bytes *row)
+static int read_row(struct kv *kv, struct row_reader *rows, struct revision revision, bool may_wait, struct bytes *row)
 {
-    uint8_t key[ROW_REVISION_MAX];
-    size_t len = row_revision_put(key, revision, false);
-    int error = 0;
+    const struct row *pending = pending_find(&kv->pending, revision);
+    if (pending != NULL) {
+        *row = row_bytes(pending);
+        return 0;
+    }
     if (rows->read == NULL) {
-        error = backend_read_begin(kv->backend, &rows->read);
-        if (error == 0 && kv->client_read) {
+        if (backend_read_begin(kv->backend, &rows->read) != 0) {
+            return ERR_CORRUPT_DATA;
+        }
+        if (kv->client_read) {
             backend_read_may_fail(rows->read);
         }
-        if (error == 0 && rows->hurried) {
-            backend_waited(rows->read);
-        }
     }
-    if (error == 0) {
-        error = backend_get_known(rows->read, BACKEND_KEY, bytes_of(key, len), row);
-    }
+    uint8_t bytes[ROW_REVISION_MAX];
+    struct bytes key = bytes_of(bytes, row_revision_put(bytes, revision, false));
+    int error = may_wait ? backend_get_known(rows->read, BACKEND_KEY, key, row) : backend_try_get(rows->read, key, row);
     if (error != 0) {
-        return ERR_CORRUPT_DATA;
+        return error == ERR_AGAIN && !may_wait ? KV_COLD : ERR_CORRUPT_DATA;
     }
     rows->bytes += row->len;
     return 0;
@@ -55,12 +56,12 @@ static int row_from_backend(struct kv *kv, struct row_reader *rows, struct revis
 
 int row_reader_get(struct kv *kv, struct row_reader *rows, struct revision revision, struct bytes *row)
 {
-    const struct row *pending = pending_find(&kv->pending, revision);
-    if (pending != NULL) {
-        *row = row_bytes(pending);
-        return 0;
-    }
-    return row_from_backend(kv, rows, revision, row);
+    return read_row(kv, rows, revision, true, row);
+}
+
+int row_reader_try(struct kv *kv, struct row_reader *rows, struct revision revision, struct bytes *row)
+{
+    return read_row(kv, rows, revision, false, row);
 }
 
 void row_reader_end(struct row_reader *rows)

@@ -26,11 +26,12 @@
 #include "kv/watch/watch.h"
 
 struct kv;
+struct kv_fetch;
 
 enum kv_progress {
     KV_DONE = 0,
     KV_MORE = 1,
-    KV_COLD = 2,       /* only from kv_range_read and kv_response_read */
+    KV_COLD = 2,       /* the next records are not in memory; only from ranges and kv/mvcc/response.h */
     KV_UNRESOLVED = 3, /* only from kv_response_read */
 };
 #define KV_BUDGET 1000
@@ -79,6 +80,7 @@ struct kv_config {
     struct auth_signer *signer;   /* for signed tokens (JWT); NULL = simple tokens */
     struct watch_hub *watch;      /* receives the events of each write transaction; may be NULL (kv_set_watch) */
     struct traffic *traffic;      /* counts the writes; may be NULL */
+    bool prefetches_history; /* the host runs kv_history_fetch; otherwise watchers wait for the disk in watch_step */
 };
 
 /* Builds the generation by scanning the backend (an empty backend becomes an empty store at revision 1). The caller
@@ -164,6 +166,10 @@ struct lease_table *kv_leases(struct kv *kv); /* the core drives keepalives, exp
  * kv_set_watch on the new one, give the hub its source, and call watch_restore. */
 struct watch_source kv_watch_source(struct kv *kv);
 void kv_set_watch(struct kv *kv, struct watch_hub *hub);
+/* Do unsynced watchers wait for records that are not in memory? Check it after watch_step. If so, prefetch them with
+ * kv_history_fetch (see kv_range_fetch), and then call watch_source_ready. */
+bool kv_history_is_cold(const struct kv *kv);
+struct kv_fetch *kv_history_fetch(struct kv *kv);
 
 /* May this replaced generation be closed? True if it has no open range, txn, view, lease query or batch in flight. */
 bool kv_unused(const struct kv *kv);
@@ -218,7 +224,7 @@ struct kv_conf_change {
     uint64_t node_id; /* 0 = apply rejected the change, and Raft ignores it */
 };
 
-/* The reads that were left out of a response because they are large or slow: ranges of a txn, and previous key-value
+/* The reads that were left out of a response because they are large, slow or not in memory: ranges of a txn, and previous key-value
  * pairs. Such a response is incomplete, and only kv/mvcc/response.h can encode it. */
 struct kv_deferred {
     size_t above_bytes;          /* in: the most bytes of records to put into the response; 0 = nothing is deferred */
@@ -319,17 +325,18 @@ int kv_permit_range(struct kv *kv, const struct auth_who *who, const Etcdserverp
 /* request (key, range_end) must live until kv_range_end. 0, ERR_COMPACTED, ERR_FUTURE_REV. After an error nothing is
  * open. */
 int kv_range_start(struct kv *kv, const Etcdserverpb__RangeRequest *request, struct kv_range *range);
-int kv_range_resolve(struct kv_range *range, size_t budget); /* KV_DONE, KV_MORE, ERR_CORRUPT_RECORD */
+/* KV_DONE, KV_MORE or ERR_CORRUPT_RECORD. A sort by value may also return KV_COLD. */
+int kv_range_resolve(struct kv_range *range, size_t budget);
 /* Copies the next *n bytes of the encoded kvs: at most `cap`, and at most 64 KiB of backend records per call. Returns
  * KV_DONE at the end of the kvs (or of the chunk), KV_MORE, or ERR_CORRUPT_RECORD, which fails the range. KV_COLD means
- * that the next records are not in memory: prefetch them, so that the core does not wait for the disk on each. */
+ * that the next records are not in memory: prefetch them, so that the core does not wait for the disk. */
 int kv_range_read(struct kv_range *range, uint8_t *out, size_t cap, size_t *n);
 /* Prefetches records after KV_COLD. The range's thread creates and ends the fetch. kv_fetch_run is optional, and runs
- * on a thread that may block. The range continues after kv_fetch_end; pass NULL for it if it has ended meanwhile. */
-struct kv_fetch;
+ * on a thread that may block. The range continues after kv_fetch_end, but may be ended earlier. A fetch holds a read
+ * transaction, of which there are few. */
 struct kv_fetch *kv_range_fetch(struct kv_range *range);
 void kv_fetch_run(struct kv_fetch *fetch);
-void kv_fetch_end(struct kv_fetch *fetch, struct kv_range *range);
+void kv_fetch_end(struct kv_fetch *fetch);
 void kv_range_end(struct kv_range *range);
 
 /* For RangeStream: measures the next chunk, which ends after `rows` kvs or once it has max_bytes. On KV_DONE,
@@ -339,8 +346,8 @@ int kv_range_chunk(struct kv_range *range, uint64_t rows, uint64_t max_bytes, si
                    uint64_t *chunk_bytes);
 
 /* The fast path for a get of one key, in a single call. *row is the encoded KeyValue, in the arena, with `around` spare
- * bytes before and after it; data NULL = no such key. False if the request has a range end, a filter or the like: use
- * kv_range. */
+ * bytes before and after it; data NULL = no such key. False if the request has a range end, a filter or the like, or if
+ * the record is not in memory: use kv_range. */
 bool kv_get(struct kv *kv, const Etcdserverpb__RangeRequest *request, struct arena *arena, size_t around,
             struct bytes *row, int *error);
 

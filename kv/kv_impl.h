@@ -26,6 +26,15 @@ struct kv_write {
     int64_t sub;  /* changes so far */
 };
 
+/* What unsynced watchers need from the disk (kv/mvcc/history.c). */
+enum history_need { HISTORY_NOTHING, HISTORY_ROWS, HISTORY_PREVIOUS };
+
+struct cold_history {
+    enum history_need wanted;  /* not prefetched yet */
+    struct revision revision;  /* of the first wanted record */
+    enum history_need fetched; /* prefetched but not read yet */
+};
+
 struct kv {
     struct kv_config config;
     struct backend *backend;
@@ -55,6 +64,7 @@ struct kv {
     struct batches batches;
     struct list pins;  /* of struct kv_pin, ascending revision */
     size_t kept_bytes; /* memory that open ranges use for copies of partly sent records */
+    struct cold_history history;
     struct compactions compactions;
     struct bulk_delete bulk_delete;
     struct index_cache_writer index_cache;
@@ -84,10 +94,11 @@ int64_t kv_oldest_pin(const struct kv *kv); /* INT64_MAX = none */
 struct row_reader {
     struct backend_read *read;
     size_t bytes; /* read from the backend so far */
-    bool hurried; /* the caller checks backend_waited after each record */
 };
 /* 0, or ERR_CORRUPT_DATA if the record is missing or its checksum is wrong. */
 int row_reader_get(struct kv *kv, struct row_reader *rows, struct revision revision, struct bytes *row);
+/* The same, but returns KV_COLD instead of waiting for the disk. */
+int row_reader_try(struct kv *kv, struct row_reader *rows, struct revision revision, struct bytes *row);
 void row_reader_end(struct row_reader *rows);
 
 /* Enclose a step of a client's read. Elsewhere a corrupt record stops the member, because apply must not go on without it

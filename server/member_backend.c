@@ -90,6 +90,7 @@ static struct kv_config state_settings(const struct member *member)
         .token_ttl_ms = (config->auth_token_ttl_s < UINT32_MAX ? config->auth_token_ttl_s : UINT32_MAX) * 1000,
         .signer = member->signer,
         .traffic = member->traffic,
+        .prefetches_history = true,
         .max_learners = config->max_learners <= 0 ? KV_NO_LEARNERS : (uint32_t)config->max_learners,
         .lease = {.min_ttl_s = (int64_t)((min_ttl_ms + 999) / 1000),
                   .retry_ms = 5000 + 2 * config->election_timeout_ms,

@@ -57,7 +57,7 @@ static void fetch(struct sim_client *c)
 {
     struct kv_fetch *rows = kv_range_fetch(&c->range.range);
     kv_fetch_run(rows);
-    kv_fetch_end(rows, &c->range.range);
+    kv_fetch_end(rows);
 }
 
 void sim_client_finish_read(struct sim_client *c)

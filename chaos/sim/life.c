@@ -84,6 +84,7 @@ struct kv_config sim_kv_config(const struct sim_member *m)
     return (struct kv_config){
         .member_id = m->id,
         .bulk_delete_keys = m->sim->config.seed % 2 == 0 ? 2 : 0,
+        .prefetches_history = true,
         .index_cache_changes = 1 + m->sim->config.seed % 100,
         .lease = {.min_ttl_s = 2,
                   .retry_ms = 5000 + 2 * SIM_ELECTION_MS,

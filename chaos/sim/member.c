@@ -194,6 +194,19 @@ static void check_start(struct sim_member *m)
     }
 }
 
+/* Prefetches the history that unsynced watchers wait for. Returns whether there was any. */
+static bool fetch_history(struct sim_member *m)
+{
+    if (m->crashed || !kv_history_is_cold(m->kv)) {
+        return false;
+    }
+    struct kv_fetch *fetch = kv_history_fetch(m->kv);
+    kv_fetch_run(fetch);
+    kv_fetch_end(fetch);
+    watch_source_ready(core_watch(m->core));
+    return true;
+}
+
 static void turns(struct sim_member *m)
 {
     struct sim *s = m->sim;
@@ -203,7 +216,8 @@ static void turns(struct sim_member *m)
     bool more = true;
     while (more && !m->crashed && !s->result->failed) {
         more = core_turn(m->core, sim_member_clock(m), sim_member_wall(m));
-        m->kv = core_kv(m->core); /* an image may have brought another one */
+        m->kv = core_kv(m->core);     /* an image may have brought another one */
+        m->dirty |= fetch_history(m); /* entries and compactions may be applied before the watchers continue */
         s->result->turns++;
         sim_check_role(m);
         sim_check_applied(m);

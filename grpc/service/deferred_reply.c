@@ -21,6 +21,7 @@ static void end(struct deferred_reply *reply)
 {
     service_task_remove(&reply->task);
     range_fetch_cancel(reply->fetch);
+    reply->fetch = NULL;
     kv_response_end(reply->response);
 }
 
@@ -38,7 +39,7 @@ static void resolve_some(struct service_task *task)
     if (progress != KV_MORE) {
         service_task_remove(task);
         reply->resolving = false;
-        reply->error = progress;
+        reply->error = progress == KV_COLD ? 0 : progress; /* source_read starts the prefetch */
         call_source_ready(reply->call);
     }
 }
@@ -66,11 +67,23 @@ static void source_end(struct call_source *source)
     end(container_of(source, struct deferred_reply, source));
 }
 
+static void measure_again(void *owner)
+{
+    struct deferred_reply *reply = owner;
+    reply->fetch = NULL;
+    service_task_add(reply->services, &reply->task);
+}
+
 static void measure_some(struct service_task *task)
 {
     struct deferred_reply *reply = container_of(task, struct deferred_reply, task);
     int progress = kv_response_resolve(reply->response, KV_BUDGET);
     if (progress == KV_MORE) {
+        return;
+    }
+    if (progress == KV_COLD) {
+        service_task_remove(task);
+        reply->fetch = range_fetch_start(reply->services, kv_response_range(reply->response), measure_again, reply);
         return;
     }
     uint64_t length = kv_response_bytes(reply->response);

@@ -1,5 +1,5 @@
-/* Loads the records of a range that are not in memory. A libuv worker thread waits for the disk, so the event loop
- * does not. */
+/* Loads the records of ranges and of unsynced watchers that are not in memory. A libuv worker thread waits for the disk,
+ * so the event loop does not. */
 #ifndef GRPC_SERVICE_RANGE_FETCH_H
 #define GRPC_SERVICE_RANGE_FETCH_H
 
@@ -11,5 +11,8 @@ struct range_fetch *range_fetch_start(struct services *services, struct kv_range
                                       void *owner);
 /* Cancels a pending fetch, so that `done` is not called. Call it before kv_range_end. NULL is allowed. */
 void range_fetch_cancel(struct range_fetch *fetch);
+
+/* Called each iteration. Starts the fetch of the history that unsynced watchers wait for, as services->history_fetch. */
+void range_fetch_history(struct services *services);
 
 #endif

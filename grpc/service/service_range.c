@@ -1,4 +1,4 @@
-/* KV.Range. A single-key get is served at once. Any other range is resolved first, so that the response length is
+/* KV.Range. A single-key get is served at once if it is in memory. Any other range is resolved first, so that the response length is
  * known. A small response is then built in full; a large one is encoded key by key as the client reads it. */
 #include "grpc/service/service_range.h"
 
@@ -95,6 +95,7 @@ static void source_end(struct call_source *source)
 {
     struct range_call *range = container_of(source, struct range_call, source);
     range_fetch_cancel(range->fetch);
+    range->fetch = NULL;
     kv_range_end(&range->range.range);
 }
 
@@ -128,6 +129,20 @@ static void fetched(void *owner)
     } else {
         call_source_ready(range->call);
     }
+}
+
+static void resume(void *owner)
+{
+    struct range_call *range = owner;
+    range->fetch = NULL;
+    core_range_resume(&range->range);
+    loop_again(range->services->loop);
+}
+
+static void cold(struct core_range *core_range)
+{
+    struct range_call *range = core_range->owner;
+    range->fetch = range_fetch_start(range->services, &core_range->range, resume, range);
 }
 
 static void resolved(struct core_range *core_range, int error)
@@ -238,6 +253,12 @@ static void get_allowed(struct core_request *barrier, int error, ProtobufCMessag
     if (error != 0) {
         call_fail(range->call, error);
     } else if (!get(range)) {
+        /* The read is already linearizable, and needs no second barrier. */
+        Etcdserverpb__RangeRequest *passed = arena_alloc(&range->call->arena, sizeof *passed);
+        *passed = *range->request;
+        passed->serializable = true;
+        range->request = passed;
+        range->range.agreed_ns = barrier->agreed_ns;
         start(range);
     }
 }
@@ -257,6 +278,7 @@ void service_range(void *service, struct call *call, const ProtobufCMessage *mes
     range->services = services;
     range->request = request;
     range->range.done = resolved;
+    range->range.cold = cold;
     range->range.owner = range;
     range->range.who = who_asks;
     range->source = (struct call_source){.read = source_read, .end = source_end};

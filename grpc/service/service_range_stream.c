@@ -38,8 +38,9 @@ static void finish(struct stream_call *stream)
 {
     service_task_remove(&stream->task);
     loop_timer_stop(stream->services->loop, &stream->stall);
+    range_fetch_cancel(stream->fetch);
+    stream->fetch = NULL;
     if (stream->open) {
-        range_fetch_cancel(stream->fetch);
         kv_range_end(&stream->range.range);
         stream->open = false;
     }
@@ -188,6 +189,20 @@ static void writable(struct call *call)
     }
 }
 
+static void resume(void *owner)
+{
+    struct stream_call *stream = owner;
+    stream->fetch = NULL;
+    core_range_resume(&stream->range);
+    loop_again(stream->services->loop);
+}
+
+static void cold(struct core_range *core_range)
+{
+    struct stream_call *stream = core_range->owner;
+    stream->fetch = range_fetch_start(stream->services, &core_range->range, resume, stream);
+}
+
 static void resolved(struct core_range *core_range, int error)
 {
     struct stream_call *stream = core_range->owner;
@@ -221,6 +236,7 @@ void service_range_stream(void *service, struct call *call, const ProtobufCMessa
     stream->checked = revocation_revision(service);
     stream->rows = FIRST_CHUNK_ROWS;
     stream->range.done = resolved;
+    stream->range.cold = cold;
     stream->range.owner = stream;
     stream->range.who = who_asks;
     stream->task.run = run;

@@ -5,6 +5,7 @@
 #include "grpc/service/observe/write_attribution.h"
 #include "grpc/service/observe/write_record.h"
 #include "grpc/service/password.h"
+#include "grpc/service/range_fetch.h"
 
 static bool run(struct loop_hook *hook)
 {
@@ -12,6 +13,7 @@ static bool run(struct loop_hook *hook)
     service_watch_leader(services);
     service_watch_refusal(services);
     service_health_run(services);
+    range_fetch_history(services);
     bool more = service_watch_run(services);
     return service_tasks_run(services) || more;
 }
@@ -48,6 +50,7 @@ void services_register(struct services *services, struct server *server)
     list_init(&services->to_reauthorize);
     list_init(&services->lock_queues);
     list_init(&services->health);
+    list_init(&services->fetches);
     services->serving = true;
     services->server = server;
     services->election_ms = services->election_ms == 0 ? 1000 : services->election_ms;
@@ -81,6 +84,8 @@ void services_close(struct services *services)
 {
     loop_hook_remove(services->loop, &services->hook);
     loop_timer_stop(services->loop, &services->no_leader);
+    range_fetch_cancel(services->history_fetch);
+    services->history_fetch = NULL;
     slow_close(&services->slow);
 }
 

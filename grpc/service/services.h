@@ -15,6 +15,7 @@
 #include "grpc/service/observe/stages.h"
 #include "grpc/service/observe/trace.h"
 
+struct range_fetch;
 struct vitals;
 
 struct services {
@@ -56,6 +57,9 @@ struct services {
     struct list to_reauthorize; /* watch streams to check again after an auth change */
     uint64_t watches_as_of;     /* the auth revision of that check; 0 = authentication was disabled */
     struct list lock_queues;    /* of lock_queue.node */
+    struct list fetches;        /* prefetches that wait for a thread (range_fetch.c) */
+    unsigned fetches_running;
+    struct range_fetch *history_fetch; /* non-NULL while unsynced watchers wait for records from disk */
     bool stopping;
 };
 

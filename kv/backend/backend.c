@@ -94,14 +94,23 @@ int backend_get_known(struct backend_read *r, enum backend_table table, struct b
     return error == ERR_ABSENT ? r->backend->driver->missing(r->backend, table) : error;
 }
 
-bool backend_waited(struct backend_read *r)
+int backend_try_get(struct backend_read *r, struct bytes key, struct bytes *value)
 {
-    return r->backend->driver->waited(r);
+    CHECK(!r->view);
+    int error = r->backend->driver->try_get(r, key, value);
+    return error == ERR_ABSENT ? r->backend->driver->missing(r->backend, BACKEND_KEY) : error;
 }
 
-bool backend_fetch(struct backend_read *r, const struct bytes *keys, size_t count)
+int backend_try_scan(struct backend_read *r, struct bytes from,
+                     bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg)
 {
-    return r->backend->driver->fetch(r, keys, count);
+    CHECK(!r->view);
+    return r->backend->driver->try_scan(r, from, visit, arg);
+}
+
+void backend_fetch(struct backend_read *r, const struct bytes *keys, size_t count)
+{
+    r->backend->driver->fetch(r, keys, count);
 }
 
 static int scan_stored(struct backend_read *r, enum backend_table table, struct bytes from,

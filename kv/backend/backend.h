@@ -89,13 +89,14 @@ uint64_t backend_get_number(struct backend_read *r, enum backend_table table, co
  * the member (backend_lmdb_config.corrupt_record). Never for a read whose result decides what an entry does. */
 void backend_read_may_fail(struct backend_read *r);
 
-/* For a reader of many records that must not block on the disk. True if a read since the last call had to wait for a
- * page. The next records are then probably not in memory either, so another thread should prefetch them. The first call
- * on a read only starts the measurement. */
-bool backend_waited(struct backend_read *r);
-/* Loads these records of table `key` into memory, skipping missing ones. Returns whether that needed the disk. Any
- * thread that may block. */
-bool backend_fetch(struct backend_read *r, const struct bytes *keys, size_t count);
+/* backend_get_known and backend_scan on table `key`, for the one thread that must not wait for the disk. They also
+ * return ERR_AGAIN if the next record is not in memory; another thread should then prefetch it. They still wait for the
+ * first such record after a long time without any. Not for views. */
+int backend_try_get(struct backend_read *r, struct bytes key, struct bytes *value);
+int backend_try_scan(struct backend_read *r, struct bytes from,
+                     bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg);
+/* Loads these records of table `key` into memory, skipping missing ones. Any thread that may block. */
+void backend_fetch(struct backend_read *r, const struct bytes *keys, size_t count);
 
 /* Visits the records with key >= from in key order, until the table ends or `visit` returns false. Key and value are
  * valid only during the visit. 0 or ERR_CORRUPT_DATA. A full scan also checks the table's record count. */

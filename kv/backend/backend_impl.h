@@ -10,8 +10,10 @@ struct backend_driver {
     void (*read_end)(struct backend_read *r);
     int (*get)(struct backend_read *r, enum backend_table table, struct bytes key, struct bytes *value);
     int (*missing)(struct backend *b, enum backend_table table); /* reports it; returns ERR_CORRUPT_DATA */
-    bool (*waited)(struct backend_read *r);
-    bool (*fetch)(struct backend_read *r, const struct bytes *keys, size_t count);
+    int (*try_get)(struct backend_read *r, struct bytes key, struct bytes *value);
+    int (*try_scan)(struct backend_read *r, struct bytes from,
+                    bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg);
+    void (*fetch)(struct backend_read *r, const struct bytes *keys, size_t count);
     int (*scan)(struct backend_read *r, enum backend_table table, struct bytes from,
                 bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg);
     int (*scan_lengths)(struct backend_read *r, enum backend_table table, struct bytes from,

@@ -39,7 +39,7 @@ struct memory {
     uint64_t serial; /* numbers the commits, also across crashes, so that old nodes stay immutable */
     atomic_uint_fast64_t size, size_in_use, largest;
     int fail;
-    atomic_uint looks; /* calls of backend_waited */
+    unsigned tries; /* records that backend_try_get and backend_try_scan were asked for */
 };
 
 struct memory_read {
@@ -362,19 +362,6 @@ static int memory_get(struct backend_read *read, enum backend_table table, struc
     return 0;
 }
 
-/* Sometimes pretends to have waited for the disk, so that tests and the simulator exercise prefetching. */
-static bool memory_waited(struct backend_read *r)
-{
-    struct memory *m = (struct memory *)r->backend;
-    return atomic_fetch_add(&m->looks, 1) % 4 == 3;
-}
-
-static bool memory_fetch(struct backend_read *r, const struct bytes *keys, size_t count)
-{
-    (void)keys;
-    return count % 2 == 1 && memory_waited(r);
-}
-
 static int memory_missing(struct backend *b, enum backend_table table)
 {
     (void)b;
@@ -449,13 +436,54 @@ static void memory_close(struct backend *b)
     free(m);
 }
 
+/* Sometimes pretends that a record is not in memory, so that tests and the simulator exercise prefetching. */
+static bool seems_cold(struct backend_read *r)
+{
+    return ((struct memory *)r->backend)->tries++ % 4 == 3;
+}
+
+static int memory_try_get(struct backend_read *r, struct bytes key, struct bytes *value)
+{
+    return seems_cold(r) ? ERR_AGAIN : memory_get(r, BACKEND_KEY, key, value);
+}
+
+struct tried_scan {
+    struct backend_read *read;
+    bool (*visit)(void *arg, struct bytes key, struct bytes value);
+    void *arg;
+    bool cold;
+};
+
+static bool visit_unless_cold(void *arg, struct bytes key, struct bytes value)
+{
+    struct tried_scan *scan = arg;
+    scan->cold = seems_cold(scan->read);
+    return !scan->cold && scan->visit(scan->arg, key, value);
+}
+
+static int memory_try_scan(struct backend_read *r, struct bytes from,
+                           bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg)
+{
+    struct tried_scan scan = {.read = r, .visit = visit, .arg = arg};
+    int error = memory_scan(r, BACKEND_KEY, from, visit_unless_cold, &scan);
+    return scan.cold ? ERR_AGAIN : error;
+}
+
+static void memory_fetch(struct backend_read *r, const struct bytes *keys, size_t count)
+{
+    (void)r;
+    (void)keys;
+    (void)count;
+}
+
 static const struct backend_driver driver = {
     .commit = memory_commit,
     .read_begin = memory_read_begin,
     .read_end = memory_read_end,
     .get = memory_get,
     .missing = memory_missing,
-    .waited = memory_waited,
+    .try_get = memory_try_get,
+    .try_scan = memory_try_scan,
     .fetch = memory_fetch,
     .scan = memory_scan,
     .scan_lengths = memory_scan,

@@ -4,7 +4,7 @@
 
 bool deferred_fits(struct kv_deferred *deferred, uint64_t bytes)
 {
-    if (deferred->above_bytes != 0 && deferred->built_bytes + bytes > deferred->above_bytes) {
+    if (deferred_is_enabled(deferred) && deferred->built_bytes + bytes > deferred->above_bytes) {
         return false;
     }
     deferred->built_bytes += (size_t)bytes;
@@ -13,7 +13,8 @@ bool deferred_fits(struct kv_deferred *deferred, uint64_t bytes)
 
 bool deferred_range_fits(struct kv_deferred *deferred, struct kv_range *range, size_t *budget)
 {
-    if (deferred->above_bytes == 0) {
+    if (!deferred_is_enabled(deferred)) {
+        range_allow_waiting(range);
         return true;
     }
     size_t allowed = KV_BUDGET - deferred->spent_budget, left = allowed;

@@ -18,6 +18,12 @@ struct deferred_read {
     bool more;
 };
 
+/* Can a read be left out at all? Otherwise it has to wait for records that are not in memory. */
+static inline bool deferred_is_enabled(const struct kv_deferred *deferred)
+{
+    return deferred->above_bytes != 0;
+}
+
 /* May records of this size still be put into the response? If so, they are charged to it. */
 bool deferred_fits(struct kv_deferred *deferred, uint64_t bytes);
 /* The same for a range that was just started. It tries to resolve the range, within one KV_BUDGET for the whole

@@ -1,5 +1,8 @@
-/* Reads the changes in a range of revisions for watchers: first from the backend, then from the uncommitted records. */
+/* Reads the changes in a range of revisions for watchers: first from the backend, then from the uncommitted records.
+ * The hub waits for records that are not in memory until they are prefetched. The first record after a prefetch is read
+ * even if it has left memory again, so that watchers always make progress. */
 #include "kv/kv_impl.h"
+#include "kv/mvcc/fetch.h"
 
 #define HISTORY_BYTES (256u << 10)
 
@@ -55,8 +58,19 @@ static void scan_backend(struct kv *kv, struct scan *scan)
         scan->corrupt = true;
         return;
     }
-    scan->corrupt |= backend_scan(read, BACKEND_KEY, bytes_of(key, len), visit_stored, scan) != 0;
+    bool fetched = kv->history.fetched != HISTORY_NOTHING;
+    scan->budget = fetched ? 1 : scan->budget;
+    int error = fetched || !kv->config.prefetches_history
+                    ? backend_scan(read, BACKEND_KEY, bytes_of(key, len), visit_stored, scan)
+                    : backend_try_scan(read, bytes_of(key, len), visit_stored, scan);
     backend_read_end(read);
+    if (error == ERR_AGAIN) {
+        kv->history.wanted = HISTORY_ROWS;
+        kv->history.revision = (struct revision){scan->from->main, scan->from->sub};
+        scan->result = WATCH_ROWS_WAIT;
+    } else {
+        scan->corrupt |= error != 0;
+    }
 }
 
 static void scan_pending(struct kv *kv, struct scan *scan, int64_t to_main)
@@ -97,6 +111,7 @@ static enum watch_rows source_rows(void *arg, struct watch_position *from, int64
     if (scan.result == WATCH_ROWS_END) {
         scan_pending(kv, &scan, to_main);
     }
+    kv->history.fetched = HISTORY_NOTHING;
     return scan.result == WATCH_ROWS_END && waits ? WATCH_ROWS_WAIT : scan.result;
 }
 
@@ -115,6 +130,48 @@ static int source_key_at(void *arg, struct bytes key, int64_t revision, struct b
     return kv_row_at(arg, key, revision, out);
 }
 
+static int source_try_key_at(void *arg, struct bytes key_bytes, int64_t revision, struct buffer *out)
+{
+    struct kv *kv = arg;
+    if (kv->history.fetched == HISTORY_PREVIOUS || !kv->config.prefetches_history || revision < kv->compact_revision) {
+        kv->history.fetched = HISTORY_NOTHING;
+        return kv_row_at(kv, key_bytes, revision, out);
+    }
+    const struct index_key *key = index_find(kv->index, key_bytes);
+    const struct index_change *change = key == NULL ? NULL : index_at(kv->index, key, revision);
+    if (change == NULL) {
+        return ERR_ABSENT;
+    }
+    struct row_reader rows = {0};
+    struct bytes row;
+    int result = row_reader_try(kv, &rows, index_change_revision(change), &row);
+    if (result == 0) {
+        buffer_append(out, row.data, row.len);
+    } else if (result == KV_COLD) {
+        kv->history.wanted = HISTORY_PREVIOUS;
+        kv->history.revision = index_change_revision(change);
+    }
+    row_reader_end(&rows);
+    return result == KV_COLD ? ERR_AGAIN : result;
+}
+
+bool kv_history_is_cold(const struct kv *kv)
+{
+    return kv->history.wanted != HISTORY_NOTHING;
+}
+
+struct kv_fetch *kv_history_fetch(struct kv *kv)
+{
+    kv->history.fetched = kv->history.wanted;
+    kv->history.wanted = HISTORY_NOTHING;
+    if (kv->history.fetched == HISTORY_ROWS) {
+        return fetch_new_from(kv, kv->history.revision);
+    }
+    struct kv_fetch *fetch = fetch_new(kv);
+    fetch_add(fetch, kv->history.revision, 0);
+    return fetch;
+}
+
 struct watch_source kv_watch_source(struct kv *kv)
 {
     return (struct watch_source){
@@ -122,6 +179,7 @@ struct watch_source kv_watch_source(struct kv *kv)
         .compacted = source_compacted,
         .rows = source_rows,
         .key_at = source_key_at,
+        .try_key_at = source_try_key_at,
         .arg = kv,
     };
 }

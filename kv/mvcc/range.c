@@ -68,6 +68,11 @@ void range_start_at(struct kv *kv, const Etcdserverpb__RangeRequest *request, in
     kv->counts.ranges++;
 }
 
+void range_allow_waiting(struct kv_range *range)
+{
+    range->work->may_wait = true;
+}
+
 void range_start_deferred(struct kv *kv, const struct deferred_read *read, struct kv_range *range)
 {
     open_range(kv, read->request, read->revision, range);
@@ -132,6 +137,17 @@ static bool filtered_out(const Etcdserverpb__RangeRequest *r, const struct range
            (r->min_mod_revision != 0 && mod < r->min_mod_revision) ||
            (r->max_create_revision != 0 && item->created > r->max_create_revision) ||
            (r->min_create_revision != 0 && item->created < r->min_create_revision);
+}
+
+int range_item_row(struct kv_range *range, struct row_reader *rows, const struct range_item *item, struct bytes *row)
+{
+    struct kv_range_work *work = range->work;
+    if (work->fetched > 0) {
+        work->fetched--;
+    } else if (!work->may_wait) {
+        return row_reader_try(range->kv, rows, item->revision, row);
+    }
+    return row_reader_get(range->kv, rows, item->revision, row);
 }
 
 struct row_fields range_item_fields(const struct range_item *item)
@@ -268,33 +284,46 @@ static uint64_t number_order(int64_t v)
     return (uint64_t)v ^ 1ULL << 63;
 }
 
-/* Sets the item's sort key. */
-static int item_order(struct kv_range *range, struct range_item *item, size_t *budget)
+/* The item's sort key, unless that depends on its value. */
+static uint64_t item_order(const Etcdserverpb__RangeRequest *r, const struct range_item *item)
 {
-    struct kv_range_work *work = range->work;
-    struct bytes row;
-    struct row_fields fields;
-    switch (work->request->sort_target) {
+    switch (r->sort_target) {
     case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VERSION:
-        item->order = number_order(item->version);
-        return 0;
+        return number_order(item->version);
     case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE:
-        item->order = number_order(item->created);
-        return 0;
+        return number_order(item->created);
     case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__MOD:
-        item->order = number_order(item->revision.main);
-        return 0;
-    case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE:
-        kv_spend_row(budget, item->len);
-        if (row_reader_get(range->kv, &work->rows, item->revision, &row) != 0 || row_decode(row, &fields) != 0) {
-            return ERR_CORRUPT_DATA;
-        }
-        item->order = value_order(fields.value);
-        item->lease = fields.lease; /* sorting by value returns the lease even with keys_only */
-        return 0;
+        return number_order(item->revision.main);
     default:
         return 0;
     }
+}
+
+/* 0, KV_COLD or ERR_CORRUPT_DATA. */
+static int read_fields(struct kv_range *range, const struct range_item *item, struct row_fields *fields)
+{
+    struct bytes row;
+    int result = range_item_row(range, &range->work->rows, item, &row);
+    return result == 0 && row_decode(row, fields) != 0 ? ERR_CORRUPT_DATA : result;
+}
+
+/* Sets the sort keys of the collected items from their values. */
+static int order_by_value(struct kv_range *range, size_t *budget)
+{
+    struct kv_range_work *work = range->work;
+    for (; work->at < work->items.count; work->at++) {
+        struct range_item *item = &work->items.items[work->at];
+        struct row_fields fields;
+        int result = *budget == 0 ? KV_MORE : read_fields(range, item, &fields);
+        if (result != 0) {
+            return result;
+        }
+        kv_spend_row(budget, item->len);
+        item->order = value_order(fields.value);
+        item->lease = fields.lease; /* sorting by value returns the lease even with keys_only */
+    }
+    work->at = 0;
+    return KV_DONE;
 }
 
 /* KV_DONE once all keys are collected. */
@@ -316,10 +345,7 @@ static int collect(struct kv_range *range, size_t *budget)
         if (enough || filtered_out(work->request, &item)) {
             continue;
         }
-        int error = item_order(range, &item, budget);
-        if (error != 0) {
-            return error;
-        }
+        item.order = item_order(work->request, &item);
         range_items_add(&work->items, &item);
     }
     return KV_MORE;
@@ -329,12 +355,13 @@ static int collect(struct kv_range *range, size_t *budget)
 static int compare_values(struct kv_range *range, const struct range_item *a, const struct range_item *b)
 {
     struct kv_range_work *work = range->work;
-    struct bytes row_a, row_b;
     struct row_fields fields_a = {0}, fields_b = {0};
     work->looked = (size_t)a->len + b->len;
-    if (row_reader_get(range->kv, &work->rows, a->revision, &row_a) != 0 || row_decode(row_a, &fields_a) != 0 ||
-        row_reader_get(range->kv, &work->rows, b->revision, &row_b) != 0 || row_decode(row_b, &fields_b) != 0) {
-        work->corrupt = true;
+    int result = read_fields(range, a, &fields_a);
+    result = result != 0 ? result : read_fields(range, b, &fields_b);
+    if (result != 0) {
+        work->sort.undecided = result == KV_COLD;
+        work->corrupt |= result != KV_COLD;
         return 0;
     }
     return bytes_compare(fields_a.value, fields_b.value);
@@ -355,18 +382,22 @@ static int compare_items(void *arg, const struct range_item *a, const struct ran
     return r->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND ? -c : c;
 }
 
-/* True = sorted. */
-static bool sort_some(struct kv_range *range, size_t *budget)
+/* KV_DONE, KV_MORE or KV_COLD. */
+static int sort_some(struct kv_range *range, size_t *budget)
 {
     struct kv_range_work *work = range->work;
     if (!by_value(work->request)) {
-        return range_sort_step(&work->sort, budget);
+        return range_sort_step(&work->sort, budget) ? KV_DONE : KV_MORE;
     }
     while (*budget > 0) {
         size_t move = 1;
         work->looked = 0;
+        work->sort.undecided = false;
         if (range_sort_step(&work->sort, &move)) {
-            return true;
+            return KV_DONE;
+        }
+        if (work->sort.undecided) {
+            return KV_COLD;
         }
         if (work->looked == 0) {
             --*budget;
@@ -374,7 +405,7 @@ static bool sort_some(struct kv_range *range, size_t *budget)
             kv_spend_row(budget, work->looked);
         }
     }
-    return false;
+    return KV_MORE;
 }
 
 static void cut_to_limit(struct kv_range *range)
@@ -415,12 +446,20 @@ static int resolve(struct kv_range *range, size_t *budget)
         if (progress != KV_DONE) {
             return progress;
         }
+        work->stage = STAGE_ORDER;
+    }
+    if (work->stage == STAGE_ORDER) {
+        int progress = by_value(work->request) ? order_by_value(range, budget) : KV_DONE;
+        if (progress != KV_DONE) {
+            return progress;
+        }
         range_sort_begin(&work->sort, &work->items, compare_items, range);
         work->stage = STAGE_SORT;
     }
     if (work->stage == STAGE_SORT) {
-        if (is_sorted(work->request) && !sort_some(range, budget)) {
-            return KV_MORE;
+        int progress = is_sorted(work->request) ? sort_some(range, budget) : KV_DONE;
+        if (progress != KV_DONE) {
+            return progress;
         }
         cut_to_limit(range);
         work->stage = STAGE_MEASURE;

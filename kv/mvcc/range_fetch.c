@@ -1,64 +1,56 @@
-/* Lists the next records of a range that are not in memory, so that another thread can prefetch them. */
+/* Lists the next records of a range, so that another thread can prefetch them. */
+#include "kv/mvcc/fetch.h"
 #include "kv/mvcc/range_impl.h"
 
-#include <stdlib.h>
+enum { MERGE_ROWS = 64 }; /* of each run; most are usually in memory, because the range has just read them */
 
-enum { FETCH_ROWS = 1000, FETCH_BYTES = 1 << 20 };
-
-struct kv_fetch {
-    struct backend_read *read; /* keeps the backend open even if the range ends */
-    size_t count;
-    bool waited;
-    struct bytes keys[FETCH_ROWS];
-    uint8_t bytes[FETCH_ROWS][ROW_REVISION_MAX];
-};
-
-static void add(struct kv_fetch *fetch, struct revision revision)
+static bool add(struct kv_fetch *fetch, const struct range_item *item)
 {
-    uint8_t *key = fetch->bytes[fetch->count];
-    fetch->keys[fetch->count++] = bytes_of(key, row_revision_put(key, revision, false));
+    return fetch_add(fetch, item->revision, item->len);
+}
+
+/* These three return the number of next reads that are certain to be among the added records. */
+
+static size_t add_unordered(struct kv_fetch *fetch, const struct kv_range_work *work)
+{
+    size_t at = work->at;
+    for (bool more = true; more && at < work->items.count; at++) {
+        more = add(fetch, &work->items.items[at]);
+    }
+    return at - work->at;
+}
+
+static size_t add_unmerged(struct kv_fetch *fetch, const struct kv_range_work *work)
+{
+    const struct range_item *items = work->items.items;
+    size_t left = work->sort.left, right = work->sort.right;
+    for (bool more = true; more && right < work->items.count && left < work->sort.left + MERGE_ROWS;) {
+        more = add(fetch, &items[left++]);
+        more &= add(fetch, &items[right++]);
+    }
+    return 2;
+}
+
+static size_t add_unread(struct kv_fetch *fetch, struct kv_range *range)
+{
+    struct kv_range_work *work = range->work;
+    struct range_item item = work->item;
+    struct index_walk walk;
+    size_t at = work->at, count = 1;
+    index_walk_fork(&walk, &work->walk);
+    for (; add(fetch, &item) && count < work->read_left; count++) {
+        range_next_item(range, &walk, &at, &item);
+    }
+    index_walk_end(&walk);
+    return count;
 }
 
 struct kv_fetch *kv_range_fetch(struct kv_range *range)
 {
     struct kv_range_work *work = range->work;
-    struct kv_fetch *fetch = mem_alloc(sizeof *fetch);
-    fetch->count = 0;
-    fetch->waited = false;
-    struct range_item item;
-    struct index_walk walk;
-    size_t at = work->at;
-    uint64_t bytes = 0;
-    index_walk_fork(&walk, &work->walk);
-    while (fetch->count < FETCH_ROWS && fetch->count < work->read_left && bytes < FETCH_BYTES) {
-        range_next_item(range, &walk, &at, &item);
-        add(fetch, item.revision);
-        bytes += item.len;
-    }
-    index_walk_end(&walk);
-    work->fetched = fetch->count;
-    if (backend_read_begin(range->kv->backend, &fetch->read) != 0) {
-        fetch->read = NULL; /* the range's own read will report the error */
-    }
+    struct kv_fetch *fetch = fetch_new(range->kv);
+    work->fetched = work->stage == STAGE_ORDER  ? add_unordered(fetch, work)
+                    : work->stage == STAGE_SORT ? add_unmerged(fetch, work)
+                                                : add_unread(fetch, range);
     return fetch;
-}
-
-void kv_fetch_run(struct kv_fetch *fetch)
-{
-    if (fetch->read != NULL) {
-        fetch->waited = backend_fetch(fetch->read, fetch->keys, fetch->count);
-        backend_read_end(fetch->read);
-        fetch->read = NULL;
-    }
-}
-
-void kv_fetch_end(struct kv_fetch *fetch, struct kv_range *range)
-{
-    if (range != NULL) {
-        range->work->cold = fetch->waited; /* stop prefetching once the records are in memory */
-    }
-    if (fetch->read != NULL) {
-        backend_read_end(fetch->read);
-    }
-    free(fetch);
 }

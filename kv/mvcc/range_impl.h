@@ -5,7 +5,7 @@
 #include "kv/mvcc/range.h"
 #include "kv/mvcc/range_sort.h"
 
-enum range_stage { STAGE_COUNT, STAGE_COLLECT, STAGE_SORT, STAGE_MEASURE, STAGE_READY };
+enum range_stage { STAGE_COUNT, STAGE_COLLECT, STAGE_ORDER, STAGE_SORT, STAGE_MEASURE, STAGE_READY };
 
 struct kv_range_work {
     struct index_range range;
@@ -24,7 +24,7 @@ struct kv_range_work {
     size_t looked;          /* bytes of records that the last comparison read */
     bool corrupt;           /* a comparison could not read a record */
     struct row_reader rows; /* open during one step */
-    size_t at;              /* the next item to measure or read */
+    size_t at;              /* the next item to order, measure or read */
     uint64_t read_left;     /* kvs not read yet */
     uint64_t chunk_left;    /* kvs left in the current chunk; UINT64_MAX = no chunks */
     uint64_t chunk_counted; /* kvs in the chunk being measured; their size follows */
@@ -41,7 +41,8 @@ struct kv_range_work {
     bool kept;          /* `made` holds the record being copied out */
     size_t kept_bytes;  /* its share of kv->kept_bytes */
     /* prefetching of records that are not in memory */
-    bool cold;      /* the next records must be prefetched */
+    bool may_wait;  /* the reader cannot prefetch, so KV_COLD is never returned */
+    bool item_cold; /* `item` is the next one to read, after KV_COLD */
     size_t fetched; /* number of upcoming records that were prefetched */
 };
 
@@ -50,6 +51,9 @@ bool range_has_filter(const Etcdserverpb__RangeRequest *request);
 bool range_item_at(struct range_item *item, const struct index_key *key, const struct kv_range *range);
 /* The next item of the response, from `walk`, or from position *at if the items were collected. There must be one. */
 void range_next_item(struct kv_range *range, struct index_walk *walk, size_t *at, struct range_item *item);
+/* Reads an item's record: 0, KV_COLD or ERR_CORRUPT_DATA. A prefetched record is read even if it has left memory
+ * again, so that the range always makes progress. */
+int range_item_row(struct kv_range *range, struct row_reader *rows, const struct range_item *item, struct bytes *row);
 struct row_fields range_item_fields(const struct range_item *item); /* without the value */
 /* The length of this kv in the response, including its tag and length prefix. */
 uint64_t range_item_bytes(const Etcdserverpb__RangeRequest *request, const struct range_item *item);

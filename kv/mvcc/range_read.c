@@ -23,7 +23,8 @@ void range_next_item(struct kv_range *range, struct index_walk *walk, size_t *at
     } while (!range_item_at(item, key, range));
 }
 
-/* The item's encoded KeyValue. With keys_only, it is built in work->made instead of being read. */
+/* The item's encoded KeyValue. With keys_only, it is built in work->made instead of being read. KV_COLD comes
+ * only before its first byte is copied. */
 static int item_row(struct kv_range *range, struct row_reader *rows, const struct range_item *item, struct bytes *row)
 {
     struct kv_range_work *work = range->work;
@@ -32,7 +33,8 @@ static int item_row(struct kv_range *range, struct row_reader *rows, const struc
         return 0;
     }
     if (!work->request->keys_only) {
-        return row_reader_get(range->kv, rows, item->revision, row);
+        return work->head_len != 0 ? row_reader_get(range->kv, rows, item->revision, row)
+                                   : range_item_row(range, rows, item, row);
     }
     struct row_fields fields = range_item_fields(item);
     size_t len = row_size(&fields);
@@ -81,16 +83,6 @@ static void keep(struct kv_range *range, struct bytes row)
     work->kept = true;
 }
 
-/* Call it after reading a record. Marks the range as cold if the read had to wait for the disk. */
-static void detect_cold(struct kv_range_work *work, struct row_reader *rows)
-{
-    if (work->fetched > 0) {
-        work->fetched--;
-    } else if (rows->read != NULL && backend_waited(rows->read)) {
-        work->cold = true;
-    }
-}
-
 static int read_some(struct kv_range *range, struct row_reader *rows, uint8_t *out, size_t cap, size_t *n)
 {
     struct kv_range_work *work = range->work;
@@ -100,17 +92,15 @@ static int read_some(struct kv_range *range, struct row_reader *rows, uint8_t *o
         if (*n == cap || rows->bytes >= READ_BYTES) {
             return KV_MORE;
         }
-        if (!open) {
-            if (work->cold && work->fetched == 0) {
-                return KV_COLD;
-            }
+        if (!open && !work->item_cold) {
             range_next_item(range, &work->walk, &work->at, &work->item);
         }
-        if (item_row(range, rows, &work->item, &row) != 0) {
-            return ERR_CORRUPT_DATA;
+        int result = item_row(range, rows, &work->item, &row);
+        work->item_cold = result == KV_COLD;
+        if (result != 0) {
+            return result;
         }
         if (!open) {
-            detect_cold(work, rows);
             work->head[0] = work->tag;
             work->head_len = 1 + varint_put(work->head + 1, row.len);
             work->offset = 0;
@@ -130,7 +120,7 @@ static int read_some(struct kv_range *range, struct row_reader *rows, uint8_t *o
 
 int kv_range_read(struct kv_range *range, uint8_t *out, size_t cap, size_t *n)
 {
-    struct row_reader rows = {.hurried = true};
+    struct row_reader rows = {0};
     *n = 0;
     client_read_begin(range->kv);
     int progress = client_read_end(range->kv, read_some(range, &rows, out, cap, n));
@@ -182,10 +172,11 @@ int range_next(struct kv_range *range, struct row_reader *rows, struct row_field
         *fields = range_item_fields(&item);
         return KV_MORE;
     }
-    if (row_reader_get(range->kv, rows, item.revision, &row) != 0 || row_decode(row, fields) != 0) {
-        return ERR_CORRUPT_DATA;
+    int result = range_item_row(range, rows, &item, &row);
+    if (result != 0) {
+        return result;
     }
-    return KV_MORE;
+    return row_decode(row, fields) == 0 ? KV_MORE : ERR_CORRUPT_DATA;
 }
 
 Mvccpb__KeyValue *range_message(const struct row_fields *fields, struct arena *arena)
@@ -243,17 +234,22 @@ bool kv_get(struct kv *kv, const Etcdserverpb__RangeRequest *request, struct are
         *error = request->revision > kv->revision ? ERR_FUTURE_REV : ERR_COMPACTED;
         return true;
     }
-    kv->counts.ranges++;
     int64_t revision = request->revision > 0 ? request->revision : kv->revision;
     const struct index_key *key = index_find(kv->index, op_bytes(request->key));
     const struct index_change *change = key == NULL ? NULL : index_at(kv->index, key, revision);
     if (change != NULL) {
         struct row_reader rows = {0};
         client_read_begin(kv);
-        *error = client_read_end(kv, row_reader_get(kv, &rows, index_change_revision(change), row));
+        int result = client_read_end(kv, row_reader_try(kv, &rows, index_change_revision(change), row));
+        if (result == KV_COLD) {
+            row_reader_end(&rows);
+            return false;
+        }
+        *error = result;
         uint8_t *room = arena_alloc(arena, around + row->len + around);
         *row = *error != 0 ? (struct bytes){0} : bytes_of(memcpy(room + around, row->data, row->len), row->len);
         row_reader_end(&rows);
     }
+    kv->counts.ranges++;
     return true;
 }

@@ -48,7 +48,9 @@ static bool merge_one(struct range_sort *sort)
     }
     bool left = sort->right == end ||
                 (sort->left < middle && sort->compare(sort->arg, &items[sort->left], &items[sort->right]) <= 0);
-    sort->spare[sort->out++] = left ? items[sort->left++] : items[sort->right++];
+    if (!sort->undecided) {
+        sort->spare[sort->out++] = left ? items[sort->left++] : items[sort->right++];
+    }
     return true;
 }
 

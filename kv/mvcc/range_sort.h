@@ -32,6 +32,7 @@ struct range_sort {
     size_t left, right, out;  /* next positions in the two runs and in the output */
     int (*compare)(void *arg, const struct range_item *a, const struct range_item *b);
     void *arg;
+    bool undecided; /* `compare` sets it to move no item. The same two are compared again once it is cleared */
 };
 
 void range_sort_begin(struct range_sort *sort, struct range_items *list,

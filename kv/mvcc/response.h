@@ -11,8 +11,8 @@ struct kv_response;
 /* Pins the oldest revision that the reads need. Call it as soon as the entry or the read-only txn is done, before any
  * other step of the state machine. The message, its arena and the request must live until kv_response_end. */
 struct kv_response *kv_response_start(const ProtobufCMessage *message, const struct kv_deferred *deferred);
-/* Call it after the start, and again after KV_UNRESOLVED, until it returns KV_DONE. Else KV_MORE or
- * ERR_CORRUPT_RECORD. */
+/* Call it after the start, and again after KV_UNRESOLVED, until it returns KV_DONE. Else KV_MORE, KV_COLD
+ * or ERR_CORRUPT_RECORD. */
 int kv_response_resolve(struct kv_response *response, size_t budget);
 /* The exact length of the encoding, once the response is resolved. */
 uint64_t kv_response_bytes(const struct kv_response *response);

@@ -365,6 +365,10 @@ static int run_range(struct txn_run *run, const struct op *op, size_t *budget)
         run->range_result = op->response->response_range = range_response(&run->range, run->arena);
     }
     int progress = range_fill(&run->range, run->range_result, run->arena, budget);
+    if (progress == KV_COLD) {
+        defer_range(run, op);
+        progress = KV_DONE;
+    }
     if (progress == KV_DONE) {
         kv_range_end(&run->range);
         run->op_open = false;

@@ -21,6 +21,7 @@ int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, struct kv_de
 struct txn_delete {
     const Etcdserverpb__DeleteRangeRequest *request;
     Etcdserverpb__DeleteRangeResponse *response;
+    struct kv_deferred *deferred;
     struct index_range range;
     struct index_walk walk;
     size_t capacity; /* of response->prev_kvs */

@@ -20,13 +20,15 @@ int txn_check_put(const struct kv *kv, const Etcdserverpb__PutRequest *request)
     return 0;
 }
 
+/* Returns KV_COLD, and changes nothing, if the old record is not in memory and `may_wait` is false. */
 static int put_over_old(struct kv *kv, struct index_key *key, const Etcdserverpb__PutRequest *request, bool prev,
-                        struct arena *arena, Etcdserverpb__PutResponse *response)
+                        bool may_wait, struct arena *arena, Etcdserverpb__PutResponse *response)
 {
     struct row_reader rows = {0};
     struct row_fields old;
     struct bytes row;
-    int error = row_reader_get(kv, &rows, index_change_revision(&key->newest), &row);
+    struct revision revision = index_change_revision(&key->newest);
+    int error = may_wait ? row_reader_get(kv, &rows, revision, &row) : row_reader_try(kv, &rows, revision, &row);
     error = error != 0 ? error : row_decode(row, &old);
     if (error == 0) {
         struct bytes value = request->ignore_value ? old.value : op_bytes(request->value);
@@ -53,9 +55,16 @@ int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, struct kv_de
         deferred_add_previous(kv, deferred, arena, &response->base, request->key, (ProtobufCBinaryData){0});
         prev = false;
     }
-    if (live && (prev || request->ignore_value || request->ignore_lease)) {
-        error = put_over_old(kv, key, request, prev, arena, response);
-    } else {
+    bool keeps_old = live && (request->ignore_value || request->ignore_lease);
+    if (prev || keeps_old) {
+        error = put_over_old(kv, key, request, prev, keeps_old || !deferred_is_enabled(deferred), arena, response);
+    }
+    if (error == KV_COLD) {
+        deferred_add_previous(kv, deferred, arena, &response->base, request->key, (ProtobufCBinaryData){0});
+        error = 0;
+        prev = false;
+    }
+    if (!prev && !keeps_old) {
         kv_write_put(kv, key, op_bytes(request->key), op_bytes(request->value), request->lease);
     }
     response->header = kv_header(arena, kv->write.main);
@@ -68,7 +77,8 @@ void txn_delete_begin(struct txn_delete *del, struct kv *kv, const Etcdserverpb_
                       struct kv_deferred *deferred, struct arena *arena, Etcdserverpb__DeleteRangeResponse *response)
 {
     kv->counts.deletes++;
-    *del = (struct txn_delete){.request = request, .response = response, .prev = request->prev_kv && deferred != NULL};
+    *del = (struct txn_delete){.request = request, .response = response, .deferred = deferred};
+    del->prev = request->prev_kv && deferred != NULL;
     del->range = (struct index_range){op_bytes(request->key), op_bytes(request->range_end)};
     index_walk_range(&del->walk, kv->index, &del->range);
     if (del->prev && !deferred_fits(deferred, index_measure(kv->index, &del->range).bytes)) {
@@ -77,13 +87,29 @@ void txn_delete_begin(struct txn_delete *del, struct kv *kv, const Etcdserverpb_
     }
 }
 
+/* Leaves all previous key-value pairs to a deferred read, including those of the keys that are already deleted. */
+static void defer_prev(struct txn_delete *del, struct kv *kv, struct arena *arena)
+{
+    deferred_add_previous(kv, del->deferred, arena, &del->response->base, del->request->key, del->request->range_end);
+    del->deferred->last->own_changes -= del->response->deleted;
+    del->response->n_prev_kvs = 0;
+    del->prev = false;
+}
+
 static int add_prev(struct txn_delete *del, struct kv *kv, struct row_reader *rows, const struct index_key *key,
                     struct arena *arena)
 {
     Etcdserverpb__DeleteRangeResponse *response = del->response;
     struct row_fields fields;
     struct bytes row;
-    if (row_reader_get(kv, rows, index_change_revision(&key->newest), &row) != 0 || row_decode(row, &fields) != 0) {
+    struct revision revision = index_change_revision(&key->newest);
+    int result = deferred_is_enabled(del->deferred) ? row_reader_try(kv, rows, revision, &row)
+                                                    : row_reader_get(kv, rows, revision, &row);
+    if (result == KV_COLD) {
+        defer_prev(del, kv, arena);
+        return 0;
+    }
+    if (result != 0 || row_decode(row, &fields) != 0) {
         return ERR_CORRUPT_DATA;
     }
     if (response->n_prev_kvs == del->capacity) {

@@ -43,6 +43,8 @@ struct watch_source {
     /* Appends the KeyValue that `key` had at revision `rev` to out: 0, ERR_ABSENT (the key did not exist then), or
      * ERR_COMPACTED. For prev_kv only. */
     int (*key_at)(void *arg, struct bytes key, int64_t rev, struct buffer *out);
+    /* Optional: key_at for unsynced watchers. It may also return ERR_AGAIN, which is like WAIT. */
+    int (*try_key_at)(void *arg, struct bytes key, int64_t rev, struct buffer *out);
     void *arg;
 };
 

@@ -8,6 +8,7 @@
  * position. */
 #include "base/canary.h"
 #include "base/check.h"
+#include "base/error.h"
 #include "kv/watch/watch_impl.h"
 #include <stdlib.h>
 
@@ -218,6 +219,7 @@ static void sweep_gather(struct watch_hub *h)
 static bool offer_targets(struct watch_hub *h, int64_t rev, struct watch_batch *batch, uint32_t event)
 {
     bool wanted = false;
+    h->sweep.wants_prev = false;
     for (size_t i = 0; i < h->sweep.targets.count; i++) {
         list_each(node, &h->sweep.targets.at[i]->groups)
         {
@@ -227,6 +229,7 @@ static bool offer_targets(struct watch_hub *h, int64_t rev, struct watch_batch *
                 continue;
             }
             wanted = true;
+            h->sweep.wants_prev |= g->want_prev > 0;
             if (batch != NULL) {
                 h->sweep.work += OFFER_WORK;
                 watch_offer(g, batch, event, WATCH_BY_SWEEP);
@@ -245,9 +248,21 @@ static void seal_partial(struct watch_hub *h)
     }
 }
 
+/* Appends the prev_kv of the event that offer_targets has just matched, if it is wanted and exists. Returns false if the
+ * source has to wait for it. Without this, watch_offer would wait for the disk. */
+static bool look_up_prev(struct watch_hub *h, struct bytes key, int64_t rev, struct buffer *prev)
+{
+    const struct watch_source *source = &h->config.source;
+    if (!h->sweep.wants_prev || source->try_key_at == NULL) {
+        return true;
+    }
+    h->source_waits = source->try_key_at(source->arg, key, rev - 1, prev) == ERR_AGAIN;
+    h->looked_up += prev->len;
+    return !h->source_waits;
+}
+
 static bool visit_row(void *arg, int64_t main, int64_t sub, bool tombstone, struct bytes row)
 {
-    (void)sub;
     struct watch_hub *h = arg;
     struct bytes key;
     bool created = false;
@@ -259,15 +274,21 @@ static bool visit_row(void *arg, int64_t main, int64_t sub, bool tombstone, stru
     h->sweep.targets.count = 0;
     watch_index_match(&h->lag, key, &h->sweep.targets);
     if (offer_targets(h, main, NULL, 0)) {
+        struct buffer prev = {0};
+        if ((tombstone || !created) && !look_up_prev(h, key, main, &prev)) {
+            h->sweep.retry = (struct watch_position){main, sub};
+            return false;
+        }
         if (h->sweep.partial == NULL) {
             h->sweep.partial = watch_batch_new(h, main);
         }
         struct watch_batch *batch = h->sweep.partial;
         if (tombstone) {
-            watch_batch_delete(batch, key, (struct bytes){0});
+            watch_batch_delete(batch, key, buffer_bytes(&prev));
         } else {
-            watch_batch_put(batch, key, row, created, (struct bytes){0});
+            watch_batch_put(batch, key, row, created, buffer_bytes(&prev));
         }
+        buffer_free(&prev);
         offer_targets(h, main, batch, batch->count - 1);
     }
     return h->sweep.work < h->sweep.budget;
@@ -280,6 +301,10 @@ static bool sweep_history(struct watch_hub *h)
     int64_t to = h->ring.first - 1 < h->fanned ? h->ring.first - 1 : h->fanned;
     size_t budget = (s->budget - s->work) / ROW_WORK + 1;
     enum watch_rows result = h->config.source.rows(h->config.source.arg, &s->at, to, budget, visit_row, h);
+    if (h->source_waits) { /* visit_row has not taken its record */
+        s->at = s->retry;
+        return false;
+    }
     if (result == WATCH_ROWS_END) {
         seal_partial(h);
         s->at = (struct watch_position){.main = to + 1};
@@ -288,6 +313,21 @@ static bool sweep_history(struct watch_hub *h)
     }
     h->source_waits = result == WATCH_ROWS_WAIT;
     return !h->source_waits;
+}
+
+/* Completes a matched event of the ring with its prev_kv, if that is wanted. False if the source has to wait. */
+static bool complete_ring_event(struct watch_hub *h, struct watch_event *e)
+{
+    struct buffer prev = {0};
+    if (e->prev_state != WATCH_PREV_UNKNOWN || !offer_targets(h, h->sweep.at.main, NULL, 0)) {
+        return true;
+    }
+    bool ready = look_up_prev(h, watch_event_key(e), h->sweep.at.main, &prev);
+    if (prev.len > 0) {
+        watch_event_set_prev(h->sweep.ring, e, buffer_bytes(&prev));
+    }
+    buffer_free(&prev);
+    return ready;
 }
 
 /* Offers one batch of the ring, as far as the budget allows. A reference keeps the batch even if the ring drops it. */
@@ -301,6 +341,9 @@ static void sweep_ring(struct watch_hub *h)
     while (s->ring_event < s->ring->count && s->work < s->budget) {
         s->targets.count = 0;
         watch_index_match(&h->lag, watch_event_key(&s->ring->events[s->ring_event]), &s->targets);
+        if (!complete_ring_event(h, &s->ring->events[s->ring_event])) {
+            return;
+        }
         offer_targets(h, s->at.main, s->ring, s->ring_event++);
         s->work++;
     }
@@ -329,7 +372,7 @@ size_t watch_sweep_step(struct watch_hub *h, size_t budget)
     if (h->source_waits || (h->publishing && h->open == NULL)) {
         return 0;
     }
-    while (s->work < budget) {
+    while (s->work < budget && !h->source_waits) {
         s->work++;
         if (!s->active) {
             if (list_empty(&h->waiting)) {

@@ -107,7 +107,7 @@ static struct shared *reserve(struct watch_batch *b, size_t len, size_t *offset)
     return last;
 }
 
-static void set_prev(struct watch_batch *b, struct watch_event *e, struct bytes prev)
+void watch_event_set_prev(struct watch_batch *b, struct watch_event *e, struct bytes prev)
 {
     size_t head = 1 + varint_size(prev.len);
     e->prev = shared_new(head + prev.len);
@@ -154,7 +154,7 @@ void watch_batch_put(struct watch_batch *b, struct bytes key, struct bytes kv, b
     if (created) {
         e->prev_state = WATCH_PREV_ABSENT;
     } else if (prev.data != NULL) {
-        set_prev(b, e, prev);
+        watch_event_set_prev(b, e, prev);
     }
 }
 
@@ -174,7 +174,7 @@ void watch_batch_delete(struct watch_batch *b, struct bytes key, struct bytes pr
     *p++ = TAG_MOD;
     varint_put(p, (uint64_t)b->rev);
     if (prev.data != NULL) {
-        set_prev(b, e, prev);
+        watch_event_set_prev(b, e, prev);
     }
 }
 
@@ -187,7 +187,7 @@ void watch_event_want_prev(struct watch_batch *b, struct watch_event *e)
     struct buffer row = {0};
     e->prev_state = WATCH_PREV_ABSENT; /* also if the previous revision is compacted */
     if (source->key_at(source->arg, watch_event_key(e), b->rev - 1, &row) == 0) {
-        set_prev(b, e, buffer_bytes(&row));
+        watch_event_set_prev(b, e, buffer_bytes(&row));
         b->hub->looked_up += row.len;
     }
     buffer_free(&row);

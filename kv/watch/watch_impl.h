@@ -69,6 +69,7 @@ void watch_batch_put(struct watch_batch *b, struct bytes key, struct bytes kv, b
 void watch_batch_delete(struct watch_batch *b, struct bytes key, struct bytes prev);
 /* Looks up the event's prev_kv, unless that was already done. */
 void watch_event_want_prev(struct watch_batch *b, struct watch_event *e);
+void watch_event_set_prev(struct watch_batch *b, struct watch_event *e, struct bytes prev);
 /* Extracts the key from a record of table `key`, and whether this put created it. False if the record is malformed. */
 bool watch_row_key(struct bytes row, struct bytes *key, bool *created);
 
@@ -256,7 +257,9 @@ struct watch_sweep {
     struct watch_batch *ring;    /* the batch from the ring that is being offered */
     uint32_t ring_event;
     struct watch_targets targets;
-    size_t work, budget; /* for the current slice */
+    bool wants_prev;             /* a group that wants the current event also wants its prev_kv */
+    struct watch_position retry; /* of the record whose prev_kv the source does not have yet */
+    size_t work, budget;         /* for the current slice */
 };
 
 struct watch_hub {

@@ -1,9 +1,10 @@
 #!/usr/bin/python3
-"""Lists whose values are not in memory: the thread that serves everybody doesn't wait for the disk row after row."""
+"""Reads of records that are not in the page cache: the core thread does not wait for the disk on each."""
 
 import http.client
 import json
 import os
+import queue
 
 import cold
 import grpc
@@ -100,6 +101,98 @@ def test_a_long_value(member):
     few(member, lambda: check_equal("its length", len(said(member, "get", "long", "--print-value-only")), LONG + 1))
 
 
+def key(i):
+    return b"k/%07d" % i
+
+
+def scattered(count, first):
+    return [(first + i * 17) % ROWS for i in range(count)]
+
+
+def test_gets(member):
+    with Stubs(member) as stubs:
+        def get():
+            for i in scattered(200, 0):
+                got = stubs.kv.Range(pb.RangeRequest(key=key(i), serializable=i % 2 == 0), timeout=60)
+                check_equal("the response", (got.count, got.more, [kv.value for kv in got.kvs]), (1, False, [value(i)]))
+        few(member, get)
+
+
+def test_more_gets_at_once_than_the_backend_has_read_transactions(member):
+    with Stubs(member) as stubs:
+        def get():
+            calls = {i: stubs.kv.Range.future(pb.RangeRequest(key=key(i)), timeout=60) for i in scattered(800, 1)}
+            for i, call in calls.items():
+                check_equal("the value", call.result().kvs[0].value, value(i))
+        few(member, get)
+
+
+def test_ranges_in_transactions(member):
+    """Every other transaction also writes, so its ranges are part of applying an entry."""
+    with Stubs(member) as stubs:
+        def read():
+            for i in range(0, ROWS, 40):
+                ops = [pb.RequestOp(request_range=pb.RangeRequest(key=key(i))),
+                       pb.RequestOp(request_range=pb.RangeRequest(key=key(i + 1), range_end=b"l", limit=2))]
+                ops += [pb.RequestOp(request_put=pb.PutRequest(key=b"other", value=b"v"))] * (i // 40 % 2)
+                one, two = (r.response_range for r in stubs.kv.Txn(pb.TxnRequest(success=ops), timeout=60).responses[:2])
+                check_equal("values", [kv.value for kv in [*one.kvs, *two.kvs]], [value(i + j) for j in range(3)])
+                check_equal("count and more", (two.count, two.more), (ROWS - i - 1, True))
+        few(member, read)
+
+
+def test_a_list_sorted_by_value(member):
+    request = pb.RangeRequest(key=b"k/", range_end=b"l", limit=3, sort_target=pb.RangeRequest.VALUE,
+                              sort_order=pb.RangeRequest.DESCEND)
+    in_txn = pb.TxnRequest(success=[pb.RequestOp(request_range=request)])
+    with Stubs(member) as stubs:
+        for read in (lambda: stubs.kv.Range(request, timeout=60),
+                     lambda: stubs.kv.Txn(in_txn, timeout=60).responses[0].response_range):
+            few(member, lambda: check_equal("values", [kv.value for kv in read().kvs],
+                                            [value(ROWS - i) for i in (1, 2, 3)]))
+
+
+def history(stubs, count, **request):
+    """The first events of a watch on all of k/."""
+    requests = queue.Queue()
+    requests.put(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k/", range_end=b"l", **request)))
+    call, events = stubs.watch.Watch(iter(requests.get, None), timeout=60), []
+    try:
+        while len(events) < count:
+            events += next(call).events
+    finally:
+        call.cancel()
+        requests.put(None)
+    return events[:count]
+
+
+def test_history(member):
+    with Stubs(member) as stubs:
+        few(member, lambda: check_equal("events", [e.kv.value for e in history(stubs, ROWS, start_revision=1)],
+                                        [value(i * 1237 % ROWS) for i in range(ROWS)]))
+
+
+def test_previous_values_of_writes_and_of_history(member):
+    """It changes keys, so it runs last."""
+    changed, revisions = range(0, ROWS, 40), []
+    with Stubs(member) as stubs:
+        def write():
+            for i in changed:
+                put = stubs.kv.Put(pb.PutRequest(key=key(i), value=b"new", prev_kv=True), timeout=60)
+                revisions.append(put.header.revision)
+                deleted = stubs.kv.DeleteRange(pb.DeleteRangeRequest(key=key(i), range_end=key(i + 2), prev_kv=True), timeout=60)
+                check_equal("previous values", [kv.value for kv in [put.prev_kv, *deleted.prev_kvs]], [value(i), b"new", value(i + 1)])
+
+        def watch():
+            events = history(stubs, 3 * len(changed), start_revision=revisions[0], prev_kv=True)
+            check_equal("previous values", [e.prev_kv.value for e in events],
+                        [v for i in changed for v in (value(i), b"new", value(i + 1))])
+        few(member, write)
+        few(member, watch)
+
+
 on_one_member([test_a_long_list, test_a_long_list_in_chunks, test_a_short_list, test_a_list_through_the_gateway,
                test_clients_that_leave_meanwhile,
-               test_a_long_value], fill)
+               test_a_long_value, test_gets, test_more_gets_at_once_than_the_backend_has_read_transactions,
+               test_ranges_in_transactions, test_a_list_sorted_by_value, test_history,
+               test_previous_values_of_writes_and_of_history], fill)

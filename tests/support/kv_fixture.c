@@ -224,7 +224,17 @@ static void fetch_rows(struct kv_range *range)
 {
     struct kv_fetch *fetch = kv_range_fetch(range);
     kv_fetch_run(fetch);
-    kv_fetch_end(fetch, range);
+    kv_fetch_end(fetch);
+}
+
+int kv_fixture_resolve(struct kv_range *range, size_t budget)
+{
+    int progress = kv_range_resolve(range, budget);
+    if (progress != KV_COLD) {
+        return progress;
+    }
+    fetch_rows(range);
+    return KV_MORE;
 }
 
 int kv_fixture_read(struct kv_range *range, uint8_t *out, size_t cap, size_t *n)
@@ -243,8 +253,12 @@ struct bytes kv_fixture_encode(struct kv_fixture *bed, struct kv_response *respo
     size_t cap = 7 * step_budget(bed), n;
     for (int progress = KV_UNRESOLVED; progress != KV_DONE; out.len += n) {
         if (progress == KV_UNRESOLVED) {
-            while ((progress = kv_response_resolve(response, step_budget(bed))) == KV_MORE) {
-            }
+            do {
+                if (progress == KV_COLD) {
+                    fetch_rows(kv_response_range(response));
+                }
+                progress = kv_response_resolve(response, step_budget(bed));
+            } while (progress == KV_MORE || progress == KV_COLD);
         } else if (progress == KV_COLD) {
             fetch_rows(kv_response_range(response));
         }
@@ -292,7 +306,7 @@ Etcdserverpb__RangeResponse *kv_fixture_range(struct kv_fixture *bed, const Etcd
     if (*error != 0) {
         return NULL;
     }
-    while (kv_range_resolve(&range, step_budget(bed)) == KV_MORE) {
+    while (kv_fixture_resolve(&range, step_budget(bed)) == KV_MORE) {
     }
     read_all(&range, &bytes, step_budget(bed));
     CHECK(bytes.len == range.kvs_bytes, "%zu bytes came, %llu were told", bytes.len,

@@ -60,7 +60,8 @@ Etcdserverpb__RangeRequest *kv_fixture_range_request(struct kv_fixture *bed, con
 /* The encoded kvs decoded again, with count and more; the length is checked. Resolved and read in small steps. */
 Etcdserverpb__RangeResponse *kv_fixture_range(struct kv_fixture *bed, const Etcdserverpb__RangeRequest *request,
                                               int *error);
-/* kv_range_read for who may wait: rows that are not in memory are fetched in between. */
+/* kv_range_resolve and kv_range_read, which prefetch records that are not in memory and then return KV_MORE. */
+int kv_fixture_resolve(struct kv_range *range, size_t budget);
 int kv_fixture_read(struct kv_range *range, uint8_t *out, size_t cap, size_t *n);
 /* HashKV by a job over a view, or from the cache. */
 int kv_fixture_hashkv(struct kv_fixture *bed, int64_t revision, struct kv_hash_result *result);

@@ -168,7 +168,11 @@ struct watch_hub *watch_fixture_hub(struct watch_fixture *s, struct watch_config
     s->none = bytes_str("");
     config.cluster_id = 7;
     config.member_id = 9;
-    config.source = (struct watch_source){store_revision, batches_compacted, row_reader, store_key_at, s};
+    config.source = (struct watch_source){.revision = store_revision,
+                                          .compacted = batches_compacted,
+                                          .rows = row_reader,
+                                          .key_at = store_key_at,
+                                          .arg = s};
     config.ready = watch_fixture_ready;
     s->hub = watch_hub_new(&config, 0);
     watch_set_term(s->hub, 3);

@@ -1,48 +1,8 @@
-/* Prefetches records that are not in the page cache. Reading the map blocks on the disk page by page, without
- * warning. A thread that must not block notices the first such wait (lmdb_waited) and has another thread fetch the
- * next records, many pages at a time. */
-#include "base/os/clock.h"
+/* Prefetches records that are not in the page cache, many pages at a time. Reading the map would wait for the disk on
+ * each page. */
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <sys/mman.h>
-#include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
-
-/* --- detecting disk reads ----------------------------------------------------------------------------------------- */
-
-/* The number of major page faults of this thread. */
-static long major_faults(void)
-{
-    struct rusage usage;
-    return getrusage(RUSAGE_THREAD, &usage) == 0 ? usage.ru_majflt : 0;
-}
-
-/* getrusage costs more than reading several cached records, and even the clock is not free. So the clock is read after
- * 1, 2, 4 and then every 8 pages, and getrusage is called only if those pages were slow. */
-bool lmdb_waited(struct backend_read *read)
-{
-    enum { LONG_NS = 40000, PAGES = 8 };
-    static _Thread_local long seen;
-    struct lmdb_read *r = (struct lmdb_read *)read;
-    size_t page = (uintptr_t)r->last / ((struct lmdb *)read->backend)->page_bytes;
-    if (r->looked_ns != 0 && (page == r->looked_page || ++r->pages < r->pages_until_look)) {
-        r->looked_page = page;
-        return false;
-    }
-    uint64_t now = clock_monotonic_ns(), before = r->looked_ns;
-    r->looked_ns = now;
-    r->looked_page = page;
-    r->pages_until_look = before == 0 ? 1 : r->pages_until_look < PAGES ? r->pages_until_look * 2 : PAGES;
-    r->pages = 0;
-    if (before == 0 || now - before < LONG_NS) {
-        return false;
-    }
-    long were = seen;
-    seen = major_faults();
-    return seen != were;
-}
-
-/* --- fetching ----------------------------------------------------------------------------------------------------- */
 
 static bool in_memory(void *from, size_t len, size_t machine_page)
 {
@@ -66,20 +26,22 @@ struct requested {
     size_t from, end;
 };
 
-/* Requests these bytes from the kernel, with readahead if reads are sequential. False if no I/O was needed. */
-static bool request_bytes(const struct lmdb *l, struct requested *a, const void *p, size_t len)
+/* Requests these bytes from the kernel, with readahead if reads are sequential. */
+static void request_bytes(const struct lmdb *l, struct requested *a, const void *p, size_t len)
 {
     enum { NEAR = 64 << 10, WINDOW = 256 << 10 };
     size_t at = (size_t)((const uint8_t *)p - l->map), machine_page = (size_t)sysconf(_SC_PAGESIZE);
     if (at >= l->map_bytes || len > l->map_bytes - at || (at >= a->from && at + len <= a->end)) {
-        return false; /* already requested, or corrupt, which the actual read will report */
+        return; /* already requested, or corrupt, which the actual read will report */
     }
     bool goes_on = at >= a->from && at < a->end + NEAR;
     a->from = at & ~(machine_page - 1);
     a->end = at + len + (goes_on ? WINDOW : 0);
     a->end = a->end < l->map_bytes ? a->end : l->map_bytes;
     void *from = (void *)(uintptr_t)(l->map + a->from);
-    return !in_memory(from, at + len - a->from, machine_page) && madvise(from, a->end - a->from, MADV_WILLNEED) == 0;
+    if (!in_memory(from, at + len - a->from, machine_page)) {
+        madvise(from, a->end - a->from, MADV_WILLNEED);
+    }
 }
 
 void lmdb_expect(const struct lmdb *l, MDB_val value)
@@ -137,18 +99,16 @@ static bool find(struct lmdb_read *r, struct bytes key, struct bytes *value)
            value->data + value->len <= l->map + l->map_bytes;
 }
 
-bool lmdb_fetch(struct backend_read *read, const struct bytes *keys, size_t count)
+void lmdb_fetch(struct backend_read *read, const struct bytes *keys, size_t count)
 {
     struct lmdb_read *r = (struct lmdb_read *)read;
     const struct lmdb *l = (struct lmdb *)read->backend;
     struct requested requested = {0};
     struct bytes value;
-    bool used_disk = false;
-    long before = major_faults();
     struct lmdb_guard *guard = lmdb_guard_enter(l->guard);
     for (size_t i = 0; i < count; i++) {
         if (find(r, keys[i], &value)) {
-            used_disk |= request_bytes(l, &requested, value.data, value.len);
+            request_bytes(l, &requested, value.data, value.len);
         }
     }
     for (size_t i = 0; i < count; i++) {
@@ -157,5 +117,4 @@ bool lmdb_fetch(struct backend_read *read, const struct bytes *keys, size_t coun
         }
     }
     lmdb_guard_leave(guard);
-    return used_disk || major_faults() != before;
 }

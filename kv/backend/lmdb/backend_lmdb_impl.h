@@ -29,11 +29,20 @@ struct lmdb_read {
     struct backend_read base;
     MDB_txn *txn;
     struct lmdb_ahead ahead; /* for views and scans of a whole table */
-    const void *last;        /* the last value read */
-    uint64_t looked_ns;      /* when lmdb_waited last read the clock; 0 = not yet */
-    size_t looked_page;      /* the last page that lmdb_waited counted */
+    uint64_t looked_ns;      /* when a tried read last read the clock; 0 = not yet */
+    size_t looked_page;      /* the last page that it counted */
     unsigned pages, pages_until_look;
+    struct lmdb_left tree;  /* of table `key`, once a tried read has needed it; depth 0 until then */
     struct lmdb_read *next; /* in the pool of idle reads */
+};
+
+enum { LMDB_WINDOWS = 256, LMDB_WINDOW_PAGES = 32 };
+
+/* Which system pages of one window of the file were in the page cache a moment ago. */
+struct lmdb_window {
+    size_t number;
+    uint64_t until_ns; /* when this information expires */
+    uint32_t cached;   /* one bit per page */
 };
 
 struct lmdb {
@@ -63,6 +72,9 @@ struct lmdb {
     char *fault;                             /* the first fault's message */
     void (*on_fault)(const char *);          /* from the config; NULL until the open is done */
     bool (*on_corrupt_record)(const char *); /* likewise */
+    /* Only for the thread that tries reads (backend_lmdb_cached.c). */
+    uint64_t cold_until_ns; /* until then, parts of the file are taken to be missing from the page cache */
+    struct lmdb_window windows[LMDB_WINDOWS];
 };
 
 static inline MDB_val lmdb_val(struct bytes b)
@@ -188,8 +200,13 @@ void lmdb_expect(const struct lmdb *l, MDB_val value);
 /* LMDB reads the first page of each large value that it deletes. This requests all of those pages at once. Call it before
  * the transaction changes anything. Returns 0 or LMDB's error. */
 int lmdb_expect_deletes(const struct lmdb *l, MDB_txn *txn, const struct backend_batch *batch);
-bool lmdb_waited(struct backend_read *r);
-bool lmdb_fetch(struct backend_read *r, const struct bytes *keys, size_t count);
+void lmdb_fetch(struct backend_read *r, const struct bytes *keys, size_t count);
+
+/* --- backend_lmdb_cached.c ---------------------------------------------------------------------------------------- */
+
+int lmdb_try_get(struct backend_read *r, struct bytes key, struct bytes *value);
+int lmdb_try_scan(struct backend_read *r, struct bytes from,
+                  bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg);
 
 /* --- backend_lmdb_populate.c -------------------------------------------------------------------------------------- */
 

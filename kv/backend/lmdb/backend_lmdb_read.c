@@ -61,7 +61,7 @@ void lmdb_read_end(struct backend_read *read)
     struct lmdb_read *r = (struct lmdb_read *)read;
     lmdb_ahead_end(&r->ahead);
     r->looked_ns = 0;
-    r->last = NULL;
+    r->tree.depth = 0;
     mdb_txn_reset(r->txn);
     ASAN_POISON_MEMORY_REGION(&r->base, sizeof r->base);
     pthread_mutex_lock(&l->lock);
@@ -121,7 +121,6 @@ int lmdb_get(struct backend_read *read, enum backend_table table, struct bytes k
     int error = rc == MDB_NOTFOUND ? ERR_ABSENT : 0;
     if (rc == 0) {
         lmdb_expect(l, v);
-        ((struct lmdb_read *)read)->last = v.mv_data;
         error = lmdb_row_at(l, table, k, v, read->may_fail, value);
     } else if (rc != MDB_NOTFOUND) {
         error = lmdb_fail(l, rc, "get");

@@ -48,6 +48,12 @@ static int check_place(struct lmdb_checked_cursor *cursor, unsigned leaf)
     return error;
 }
 
+static bool may_read(const struct lmdb_checked_cursor *cursor, uint64_t page, uint64_t pages)
+{
+    return cursor->may_read == NULL ||
+           cursor->may_read(cursor->arg, page * cursor->page_bytes, pages * cursor->page_bytes);
+}
+
 /* Checks a page and puts it on the stack at this depth. */
 static int enter(struct lmdb_checked_cursor *cursor, uint64_t number, unsigned depth)
 {
@@ -58,17 +64,21 @@ static int enter(struct lmdb_checked_cursor *cursor, uint64_t number, unsigned d
         return walk_refuse(w, LMDB_CHECK_CUT, NULL, "page %llu is beyond the end of the file",
                            (unsigned long long)number);
     }
+    if (!may_read(cursor, number, 1)) {
+        return ERR_AGAIN;
+    }
     const uint8_t *page = walk_page(w, number);
+    bool whole = leaf && (!cursor->verified || u16(page + 12) == HEAD); /* no leaf may be empty */
     int error = walk_page_head(w, number, leaf ? P_LEAF : P_BRANCH, &count);
     if (error == 0) {
-        error = leaf         ? check_leaf(w, page, count)
+        error = whole        ? check_leaf(w, page, count)
                 : count == 0 ? walk_refuse(w, LMDB_CHECK_PAGE, page + 12, "empty branch page")
                              : 0;
     }
     cursor->stack[depth].page = page;
     cursor->stack[depth].count = count;
     cursor->stack[depth].slot = 0;
-    return error == 0 && leaf ? check_place(cursor, depth) : error;
+    return error == 0 && whole ? check_place(cursor, depth) : error;
 }
 
 static int node_at(struct lmdb_checked_cursor *cursor, unsigned depth, unsigned slot, struct node *n)
@@ -155,12 +165,16 @@ int lmdb_checked_cursor_next(struct lmdb_checked_cursor *cursor)
 }
 
 /* Checks the overflow pages of a large value, and points n->data at it. */
-static int long_value(struct walk *w, struct node *n)
+static int long_value(struct lmdb_checked_cursor *cursor, struct node *n)
 {
+    struct walk *w = &cursor->walk;
     uint64_t first = u64(n->data.data), pages = (HEAD - 1 + (uint64_t)n->data_len) / w->page_bytes + 1;
     if (first < 2 || first >= w->file_pages || pages > w->file_pages - first) {
         return walk_refuse(w, LMDB_CHECK_CUT, n->data.data, "page %llu is beyond the end of the file",
                            (unsigned long long)first);
+    }
+    if (!may_read(cursor, first, pages)) {
+        return ERR_AGAIN;
     }
     const uint8_t *p = walk_page(w, first);
     if (u64(p) != first || u16(p + 10) != P_OVERFLOW || u32(p + 12) < pages) {
@@ -173,12 +187,11 @@ static int long_value(struct walk *w, struct node *n)
 
 int lmdb_checked_cursor_row(struct lmdb_checked_cursor *cursor, struct bytes *key, struct bytes *value)
 {
-    struct walk *w = &cursor->walk;
     struct node n = {0};
     unsigned leaf = cursor->table.depth - 1;
     int error = node_at(cursor, leaf, cursor->stack[leaf].slot, &n);
     if (error == 0 && (n.flags & N_BIG)) {
-        error = long_value(w, &n);
+        error = long_value(cursor, &n);
     }
     *key = n.key;
     *value = n.data;

@@ -1,5 +1,6 @@
 /* A cursor over a table whose leaf pages are not verified yet (lmdb_check_without). LMDB could crash on a corrupt page, so this
- * cursor parses and checks each page itself. The file must not change meanwhile. Thread-safe. */
+ * cursor parses and checks each page itself. Unlike LMDB, it can also stop before a page that is not in memory. The tree
+ * must not change meanwhile. Thread-safe. */
 #ifndef KV_BACKEND_LMDB_LMDB_CHECKED_CURSOR_H
 #define KV_BACKEND_LMDB_LMDB_CHECKED_CURSOR_H
 
@@ -12,6 +13,10 @@ struct lmdb_checked_cursor {
     uint32_t page_bytes;
     struct lmdb_left table;
     struct lmdb_check *out; /* receives the details of any corruption */
+    /* Optional. Called before these bytes of the file are read. If it returns false, the cursor fails with ERR_AGAIN. */
+    bool (*may_read)(void *arg, size_t offset, size_t len);
+    void *arg;
+    bool verified; /* the leaves were verified before, so only the nodes that are read are checked */
     /* private */
     struct walk walk;
     struct {

@@ -172,13 +172,13 @@ static void do_pinned_range(struct kv_run *r)
     }
     for (int i = 0; i < 4; i++) {
         (kv_run_below(r, 2) ? do_put : do_delete)(r);
-        kv_range_resolve(&range, 3);
+        kv_fixture_resolve(&range, 3);
         if (kv_run_below(r, 3) == 0) {
             do_compact(r);
             kv_compact_step(r->bed.kv, 4);
         }
     }
-    while (kv_range_resolve(&range, 5) == KV_MORE) {
+    while (kv_fixture_resolve(&range, 5) == KV_MORE) {
     }
     assert_int_equal(range.count, count);
     assert_int_equal(range.kvs, n);
@@ -208,7 +208,7 @@ static void do_chunks(struct kv_run *r)
     q->keys_only = kv_run_below(r, 2) != 0;
     q->limit = (int64_t)kv_run_below(r, 20);
     assert_int_equal(kv_range_start(r->bed.kv, q, &range), 0);
-    while (kv_range_resolve(&range, r->bed.budget) == KV_MORE) {
+    while (kv_fixture_resolve(&range, r->bed.budget) == KV_MORE) {
     }
     do {
         uint64_t want = 1 + kv_run_below(r, 5), most = kv_run_below(r, 2) != 0 ? UINT64_MAX : 1 + kv_run_below(r, 100);
@@ -310,7 +310,8 @@ static void one_step(struct kv_run *r)
 {
     uint64_t which = kv_run_below(r, 100);
     r->bed.budget = 1 + kv_run_below(r, 30);
-    r->bed.defer_above_bytes = (size_t[]){0, 1, 60}[r->step % 3]; /* no read, every read or some are deferred */
+    /* No read is deferred, or all, or the larger ones, or only those that are not in memory. */
+    r->bed.defer_above_bytes = (size_t[]){0, 1, 60, 1 << 20}[r->step % 4];
     if (which < 30) {
         do_put(r);
     } else if (which < 40) {

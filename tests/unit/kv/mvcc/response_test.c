@@ -2,6 +2,7 @@
  * whatever is applied while they are sent. The model test compares random ones with a model. */
 #include "base/pb/pb.h"
 #include "kv/kv_impl.h"
+#include "kv/mvcc/deferred.h"
 #include "tests/support/kv_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
@@ -161,6 +162,40 @@ static void test_a_delete_returns_the_previous_pairs(void **state)
     expect_same_bytes(&request, KEYS / 4);
 }
 
+/* The response would fit, but the in-memory backend pretends that every fourth record is not in memory. */
+static void test_reads_of_cold_records_are_deferred_halfway(void **state)
+{
+    (void)state;
+    struct kv_fixture whole, cold;
+    struct arena arena = {0};
+    int error;
+    Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    request.txn = new_txn();
+    add_range(request.txn)->limit = 10;
+    const char *const keys[] = {"k0001", "k0002", "k0003", "k0004"};
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        add_put(request.txn, keys[i]);
+    }
+    add_op(request.txn, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE)->request_delete_range = new_delete();
+    open_filled(&whole, 0);
+    struct bytes expected = pb_pack(kv_fixture_apply(&whole, &request, &error), &whole.arena);
+
+    open_filled(&cold, 0);
+    struct kv_apply entry = {.arena = &arena, .wanted = true, .deferred.above_bytes = 2 * expected.len};
+    apply(&cold, &request, &entry);
+    size_t deferred = 0;
+    for (const struct deferred_read *read = entry.deferred.first; read != NULL; read = read->next) {
+        deferred++;
+    }
+    assert_int_equal(deferred, 3); /* the range, one put and the delete */
+    struct bytes got = kv_fixture_encode(&cold, kv_response_start(entry.response, &entry.deferred));
+    assert_int_equal(got.len, expected.len);
+    assert_memory_equal(got.data, expected.data, expected.len);
+    arena_free(&arena);
+    kv_fixture_close(&whole);
+    kv_fixture_close(&cold);
+}
+
 static void test_a_member_that_does_not_respond_reads_nothing(void **state)
 {
     (void)state;
@@ -194,7 +229,12 @@ static void test_slow_clients_share_a_limit_on_copies_of_records(void **state)
         assert_int_equal(kv_txn_read_step(bed.kv, &read, KV_BUDGET), KV_DONE);
         responses[i] = kv_response_start(&read.response->base, &read.deferred);
         assert_int_equal(kv_response_resolve(responses[i], KV_BUDGET), KV_DONE);
-        assert_int_equal(kv_response_read(responses[i], out, 100, &n), KV_MORE);
+        int progress = kv_response_read(responses[i], out, 100, &n);
+        if (progress == KV_COLD) {
+            kv_fetch_end(kv_range_fetch(kv_response_range(responses[i])));
+            progress = kv_response_read(responses[i], out + n, 100 - n, &n);
+        }
+        assert_int_equal(progress, KV_MORE);
     }
     assert_in_range(bed.kv->kept_bytes, LARGE_BYTES, 64 * LARGE_BYTES);
     for (size_t i = 0; i < CLIENTS; i++) {
@@ -213,6 +253,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_read_of_a_txn_sees_only_the_writes_before_it),
         cmocka_unit_test(test_a_delete_returns_the_previous_pairs),
+        cmocka_unit_test(test_reads_of_cold_records_are_deferred_halfway),
         cmocka_unit_test(test_a_member_that_does_not_respond_reads_nothing),
         cmocka_unit_test(test_slow_clients_share_a_limit_on_copies_of_records),
     };
