@@ -110,10 +110,12 @@ static int convert(struct start *start)
     return unrecorded != 0 ? unrecorded : start_set_backend_aside(start, record, false);
 }
 
+/* The WAL's record of the snapshot must be durable first, or a power loss could leave the database ahead of the WAL. */
 static int take_snapshot(struct start *start)
 {
     start->snapshot_tried = true;
-    return start->host->take_snapshot(start, &start->kv, &start->why);
+    const int error = wal_open_sync(start->wal, &start->why);
+    return error != 0 ? error : start->host->take_snapshot(start, &start->kv, &start->why);
 }
 
 static int reverify(struct start *start)

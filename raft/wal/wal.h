@@ -76,6 +76,8 @@ int wal_open(const struct wal_config *config, struct wal **out, struct wal_conte
  * verifies and locks it. Until wal_open_finish, only wal_term, wal_replay, wal_read and wal_abandon are allowed. If
  * wal_open_finish fails, it frees `w` and `contents`. */
 int wal_open_inspect(const struct wal_config *config, struct wal **out, struct wal_contents *contents, char **reason);
+/* Between the two steps: makes the records durable that were read. A killed process may have left them unsynced. */
+int wal_open_sync(struct wal *w, char **reason);
 int wal_open_finish(struct wal *w, struct wal_contents *contents, char **reason);
 
 /* Verifies the WAL as wal_open does, but changes nothing and takes no lock (for kedgeutl). A torn tail is only
