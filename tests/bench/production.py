@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from server import Server, certificates, end_with_parent, tool
+from server import Server, certificates, tool
 
 
 def backup_flags(directory: str) -> list[str]:
@@ -36,7 +36,7 @@ class Backup:
         command = [tool(member.kind, "ctl"), f"--endpoints=https://{member.endpoint}", *certificates.client_flags(member.authority), *verb]
         self.begun, self.cpu_seconds = time.monotonic(), 0.0
         self.figures: dict[str, Any] = {"backup_error": "the backup had not finished when the load ended"}
-        self.process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, preexec_fn=end_with_parent)
+        self.process = subprocess.Popen(["setpriv", "--pdeathsig=KILL", *command], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
         threading.Thread(target=self.wait, daemon=True).start()
 
     def wait(self) -> None:
