@@ -1,5 +1,6 @@
 /* The WAL object: its list of segments, its getters and its cleanup. */
 #include "raft/wal/wal.h"
+#include "base/error.h"
 #include "base/pb/wire.h"
 #include "raft/wal/wal_impl.h"
 #include "raft/wal/wal_salvage.h"
@@ -130,4 +131,17 @@ void wal_entries_free(struct raft_entry *entries, size_t count)
         shared_unref(entries[i].data);
     }
     free(entries);
+}
+
+int wal_open_sync(struct wal *w, char **reason)
+{
+    const struct wal_segment *tail = wal_tail(w);
+    int error = 0;
+    if (w->no_sync || ((error = w->fs->sync(tail->file)) == 0 && (error = w->fs->sync_dir(w->fs, w->dir)) == 0)) {
+        return 0;
+    }
+    char *path = wal_path(w, tail->name);
+    wal_fail(reason, 0, "sync %s: %s", path, strerror(-error));
+    free(path);
+    return wal_error(error) == ERR_ABSENT ? ERR_IO : wal_error(error);
 }

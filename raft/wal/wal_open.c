@@ -394,17 +394,6 @@ static int read_all(struct opening *o, uint64_t *offset, bool *torn)
 
 /* --- preparing the tail for writing ------------------------------------------------------------------------------- */
 
-static int sync_tail(struct opening *o)
-{
-    struct wal *w = o->w;
-    struct wal_segment *tail = wal_tail(w);
-    int error = 0;
-    if (!w->no_sync && ((error = w->fs->sync(tail->file)) != 0 || (error = w->fs->sync_dir(w->fs, w->dir)) != 0)) {
-        return system_fault(o, "sync", tail->name, error);
-    }
-    return 0;
-}
-
 /* Only zeroes may follow the last good record. The tail is zeroed instead of truncated, so that its space stays
  * allocated. Then the segment is synced: a killed process may have left records only in the page cache, and from now on
  * they count as durable. */
@@ -427,7 +416,7 @@ static int prepare_tail(struct opening *o, uint64_t offset)
         return system_fault(o, "allocate", tail->name, error);
     }
     w->allocated = w->disk_full ? offset : length;
-    return sync_tail(o);
+    return wal_open_sync(w, o->reason);
 }
 
 static void remove_leftovers(const struct wal *w)
@@ -564,11 +553,6 @@ static int open_log(const struct wal_config *config, bool writing, struct wal **
 int wal_open_inspect(const struct wal_config *config, struct wal **out, struct wal_contents *contents, char **reason)
 {
     return open_log(config, true, out, contents, reason);
-}
-
-int wal_open_sync(struct wal *w, char **reason)
-{
-    return sync_tail(&(struct opening){.w = w, .reason = reason});
 }
 
 int wal_open_finish(struct wal *w, struct wal_contents *contents, char **reason)
