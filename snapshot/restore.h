@@ -69,7 +69,7 @@ struct snapshot_restore_config {
     const struct snapshot_restore_member *members;
     size_t member_count;
     const char *token;
-    const struct snapshot_takeover *takeover; /* NULL = every member is a voter, and is restored by itself */
+    const struct snapshot_takeover *takeover; /* NULL = every member is a voter, and is restored separately */
     /* If set, the directories may be in use by a stopped member. When the new data is complete, the old data moves to
      * damaged/ASIDE in each of them. */
     const char *aside;

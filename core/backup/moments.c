@@ -24,7 +24,7 @@ static bool add_seconds(struct moments *out, struct kv *kv, const struct moments
             out->count = 0;
         }
         add(out, m.time_s, m.index, m.revision);
-        /* A timeline starts anew with a backend from a snapshot, so it may not know the writes before this moment. */
+        /* A timeline starts again with a backend from a snapshot, so it may not know the writes before this moment. */
         if (m.late || (error == ERR_ABSENT && m.revision > range->end.revision)) {
             add(out, m.time_s, m.index, m.revision);
         }
