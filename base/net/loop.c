@@ -11,7 +11,7 @@
 
 /* --- turn statistics ---------------------------------------------------------------------------------------------- */
 
-#define CPU_CLOCK_EACH_NS 100000
+#define CPU_CLOCK_EACH_NS 250000
 #define SHORTEST_CLASS_NS 250000
 
 static uint64_t cpu_clock_ns(void)
@@ -121,10 +121,7 @@ static void on_uv(struct loop_fd *fd, int events)
 
 static void on_wake(struct loop_fd *fd, int events)
 {
-    uint64_t count;
-    (void)events;
-    ssize_t n = read(fd->fd, &count, sizeof count);
-    (void)n; /* a failure only means that the counter was already read */
+    (void)fd, (void)events; /* the turn that follows does the work */
 }
 
 /* How long the poll may sleep. */
@@ -247,7 +244,7 @@ void loop_wake(struct loop *loop)
     uint64_t one = 1;
     if (!atomic_exchange(&loop->woken, true)) {
         ssize_t n = write(loop->wake_fd.fd, &one, sizeof one);
-        (void)n; /* if the counter is full, the loop wakes up anyway */
+        (void)n; /* the counter has 64 bits, so it never fills */
     }
 }
 
@@ -265,9 +262,11 @@ int loop_init(struct loop *loop)
     list_init(&loop->hooks);
     list_init(&loop->flush);
     list_init(&loop->later);
-    loop->wake_fd = (struct loop_fd){.fd = wake, .on_event = on_wake};
+    loop->wake_fd = (struct loop_fd){.fd = wake, .on_event = on_wake, .watched = LOOP_READABLE};
     loop->uv_fd = (struct loop_fd){.fd = uv_backend_fd(&loop->uv), .on_event = on_uv};
-    loop_fd_watch(loop, &loop->wake_fd, LOOP_READABLE);
+    /* Edge-triggered, so that each write wakes the loop and the counter needs no read. */
+    struct epoll_event edge = {.events = EPOLLIN | EPOLLET, .data.ptr = &loop->wake_fd};
+    CHECK(epoll_ctl(loop->epoll, EPOLL_CTL_ADD, wake, &edge) == 0, "the eventfd cannot be polled: %d", errno);
     loop_fd_watch(loop, &loop->uv_fd, LOOP_READABLE);
     loop->now_ns = clock_monotonic_ns();
     loop->read_buffer = mem_alloc(LOOP_READ_BYTES);

@@ -41,7 +41,7 @@
 
 /* Statistics of turn durations, in CPU time of the loop's thread. A turn lasts from the end of one poll to the start of
  * the next, including all callbacks, hooks and flushes. Reading the CPU clock is a system call, so it is read only once
- * per 100 us of work, and a turn may be overestimated by that much. */
+ * per 250 us of work, and a turn may be overestimated by that much. */
 #define LOOP_TURN_CLASSES 8
 struct loop_turns {
     uint64_t total, longest_ns;

@@ -16,7 +16,7 @@ struct watch_hub *watch_hub_new(const struct watch_config *config, uint64_t now_
     h->config = *config;
     h->config.max_request_bytes = or_default(config->max_request_bytes, MIB * 3 / 2);
     h->config.progress_interval_ms = or_default(config->progress_interval_ms, 600000);
-    h->config.ring_bytes = or_default(config->ring_bytes, 16 * MIB);
+    h->config.ring_bytes = or_default(config->ring_bytes, 8 * MIB);
     h->config.stream_credit_bytes = or_default(config->stream_credit_bytes, MIB);
     h->config.held_bytes = or_default(config->held_bytes, 64 * MIB);
     h->now_ms = now_ms;

@@ -1,5 +1,6 @@
-"""What the production profile adds to a benchmark: the backups that `kedgeutl init` configures, and a look at the host."""
+"""The production profile of the benchmarks: three members with mutual TLS, and the backups that `kedgeutl init` configures."""
 
+import ctypes
 import json
 import os
 import subprocess
@@ -9,7 +10,14 @@ import time
 from pathlib import Path
 from typing import Any
 
-from server import Server, certificates, tool
+from server import LIBC, PROGRAMS, Server, certificates, fail, free_port, tool
+
+
+def authority_in(directory: str) -> certificates.Authority:
+    authority = certificates.Authority(directory, key=("rsa:2048",))
+    for name in ("server", "client"):
+        authority.sign(name)
+    return authority
 
 
 def backup_flags(directory: str) -> list[str]:
@@ -26,6 +34,69 @@ def stolen_seconds() -> float:
     """The CPU time of all cores that the hypervisor has given to others."""
     with open("/proc/stat") as file:
         return int(file.readline().split()[8]) / os.sysconf("SC_CLK_TCK")
+
+
+def usage(member: Server) -> tuple[float, int]:
+    """CPU seconds and bytes sent to the disk since the member started."""
+    with open(f"/proc/{member.process.pid}/io") as file:
+        io = {name: int(value) for name, value in (line.split(":") for line in file)}
+    clock = ctypes.c_int()  # unlike /proc/PID/task, this clock includes the threads that have ended
+    if LIBC.clock_getcpuclockid(member.process.pid, ctypes.byref(clock)) != 0:
+        fail(f"cannot read the CPU time of {member.kind}")
+    return time.clock_gettime(clock.value), io["write_bytes"] - io["cancelled_write_bytes"]
+
+
+def metric(member: Server, *names: str) -> float:
+    """The sum of all series of these metrics."""
+    lines = member.get("/metrics").splitlines()
+    return sum(float(line.split()[-1]) for line in lines if line.partition(" ")[0].partition("{")[0] in names)
+
+
+class Members:
+    """Three members that can be killed and started again without losing count of what they have used."""
+
+    def __init__(self, kind: str, folder: str, authority: certificates.Authority, flags: list[str],
+                 program: str | None = None, ports: list[list[int]] | None = None) -> None:
+        self.kind, self.folder, self.authority, self.flags = kind, folder, authority, flags
+        self.program = [program or PROGRAMS[kind]]
+        self.ports = ports or [[free_port(), free_port()] for _ in range(3)]
+        self.used_by_dead = (0.0, 0)
+        self.running = {i: self.start(i) for i in range(3)}
+        for member in self.running.values():
+            member.wait_ready()
+
+    def start(self, i: int) -> Server:
+        initial = ",".join(f"m{n}=https://127.0.0.1:{peer}" for n, (_, peer) in enumerate(self.ports))
+        folder = os.path.join(self.folder, f"m{i}")
+        return Server(self.kind, folder, f"m{i}", self.ports[i], initial, self.flags, self.authority, self.program)
+
+    @property
+    def members(self) -> list[Server]:
+        return list(self.running.values())
+
+    def cpu_s(self) -> float:
+        return self.used()[0]
+
+    def kedgectl(self, *only: Server) -> list[str]:
+        endpoints = ",".join(f"https://{member.endpoint}" for member in only or self.members)
+        return [tool("kedge", "ctl"), f"--endpoints={endpoints}", *certificates.client_flags(self.authority), "-w", "json"]
+
+    def leader(self) -> int | None:
+        return next((i for i, member in self.running.items() if metric(member, "etcd_server_is_leader")), None)
+
+    def used(self) -> tuple[float, int]:
+        parts = [self.used_by_dead, *map(usage, self.running.values())]
+        return sum(cpu for cpu, _ in parts), sum(disk for _, disk in parts)
+
+    def kill(self, i: int) -> None:
+        member = self.running.pop(i)
+        cpu, disk = usage(member)
+        self.used_by_dead = (self.used_by_dead[0] + cpu, self.used_by_dead[1] + disk)
+        member.kill()
+
+    def close(self) -> None:
+        for member in self.running.values():
+            member.kill()
 
 
 class Backup:

@@ -39,7 +39,7 @@ struct run {
     struct kube_object identities[KUBE_MAX_API_SERVERS], addresses[KUBE_MAX_API_SERVERS], controllers[CONTROLLERS];
     uint64_t node_count, next_renewal, steady_pods;
     uint64_t pod_stride; /* distance between pods at consecutive stages of their lifecycle */
-    uint64_t begun_ns, told_ns, backlog_limit;
+    uint64_t begun_ns, told_ns, tell_every_ns, backlog_limit;
 };
 
 /* Lease object names that cannot collide with those of nodes. */
@@ -274,7 +274,7 @@ static void drain(struct run *r)
 static bool time_to_tell(struct run *r)
 {
     uint64_t now = clock_monotonic_ns();
-    if (now - r->told_ns < (isatty(STDERR_FILENO) ? 2 : 10) * KUBE_SECOND) {
+    if (now - r->told_ns < r->tell_every_ns) {
         return false;
     }
     r->told_ns = now;
@@ -395,6 +395,7 @@ static void init(struct run *r)
     list_init(&k->retries);
     list_init(&k->reads);
     r->told_ns = clock_monotonic_ns();
+    r->tell_every_ns = (isatty(STDERR_FILENO) ? 2 : 10) * KUBE_SECOND;
     r->node_count = o->nodes;
     r->steady_pods = (uint64_t)o->nodes * o->pods_per_node;
     r->leases = mem_zalloc((r->node_count + JOINING_NODES) * sizeof *r->leases);
