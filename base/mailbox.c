@@ -20,7 +20,7 @@ void mailbox_init(struct mailbox *m, void (*wake)(void *owner), void *owner)
 {
     *m = (struct mailbox){.wake = wake, .owner = owner};
     CHECK(pthread_mutex_init(&m->lock, NULL) == 0);
-    CHECK(pthread_cond_init(&m->filled, NULL) == 0);
+    CHECK(sem_init(&m->filled, 0, 0) == 0);
     list_init(&m->messages);
 }
 
@@ -38,7 +38,7 @@ void mailbox_post(struct mailbox *m, struct list *message)
     if (was_empty && wake != NULL) {
         wake(owner);
     } else if (was_empty) {
-        pthread_cond_signal(&m->filled);
+        sem_post(&m->filled);
     }
 }
 
@@ -51,16 +51,25 @@ bool mailbox_take(struct mailbox *m, struct list *out)
     return any;
 }
 
+/* The semaphore may still count messages that were taken without it, so a wake-up can find none. */
+static bool wait_until(struct mailbox *m, struct list *out, const struct timespec *end)
+{
+    for (bool late = false;;) {
+        lock(m);
+        bool any = !list_empty(&m->messages), closed = m->closed;
+        list_splice(out, &m->messages);
+        unlock(m);
+        if (any || closed || late) {
+            return any || !closed;
+        }
+        int status = end == NULL ? sem_wait(&m->filled) : sem_clockwait(&m->filled, CLOCK_MONOTONIC, end);
+        late = status != 0 && errno == ETIMEDOUT;
+    }
+}
+
 bool mailbox_wait(struct mailbox *m, struct list *out)
 {
-    lock(m);
-    while (list_empty(&m->messages) && !m->closed) {
-        pthread_cond_wait(&m->filled, &m->lock);
-    }
-    bool any = !list_empty(&m->messages);
-    list_splice(out, &m->messages);
-    unlock(m);
-    return any;
+    return wait_until(m, out, NULL);
 }
 
 bool mailbox_wait_ms(struct mailbox *m, struct list *out, uint32_t timeout_ms)
@@ -70,28 +79,20 @@ bool mailbox_wait_ms(struct mailbox *m, struct list *out, uint32_t timeout_ms)
     uint64_t ns = (uint64_t)end.tv_nsec + (uint64_t)(timeout_ms % 1000) * 1000000;
     end.tv_sec += (time_t)(timeout_ms / 1000 + ns / 1000000000);
     end.tv_nsec = (long)(ns % 1000000000);
-    lock(m);
-    int status = 0;
-    while (list_empty(&m->messages) && !m->closed && status != ETIMEDOUT) {
-        status = pthread_cond_clockwait(&m->filled, &m->lock, CLOCK_MONOTONIC, &end);
-    }
-    bool open = !list_empty(&m->messages) || !m->closed;
-    list_splice(out, &m->messages);
-    unlock(m);
-    return open;
+    return wait_until(m, out, &end);
 }
 
 void mailbox_close(struct mailbox *m)
 {
     lock(m);
     m->closed = true;
-    pthread_cond_broadcast(&m->filled);
+    sem_post(&m->filled);
     unlock(m);
 }
 
 void mailbox_destroy(struct mailbox *m)
 {
     CHECK(list_empty(&m->messages), "messages are lost");
-    pthread_cond_destroy(&m->filled);
+    sem_destroy(&m->filled);
     pthread_mutex_destroy(&m->lock);
 }

@@ -5,11 +5,12 @@
 
 #include "base/containers/list.h"
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdint.h>
 
 struct mailbox {
     pthread_mutex_t lock;
-    pthread_cond_t filled; /* for an owner that sleeps in mailbox_wait */
+    sem_t filled; /* wakes mailbox_wait; a condition variable would cost one more system call for each wake-up */
     struct list messages;
     void (*wake)(void *owner); /* runs unlocked after a post to an empty box; NULL if the owner uses mailbox_wait */
     void *owner;
