@@ -14,6 +14,7 @@ void core_cancel(struct core *core, struct core_request *request)
         return;
     case REQUEST_PROPOSED:
         core->stats.proposals_failed_total += request->kind != 0;
+        abandoned_add(core, request);
         propose_take(core, request->id);
         return;
     case REQUEST_PROMOTE:

@@ -120,6 +120,7 @@ struct core_request {
     /* For core_propose of a put, a delete or a txn: the encoded request, if the caller has it, which saves encoding it
      * again. Must be valid until core_propose returns. */
     struct bytes encoded;
+    bool cleans_up; /* for core_propose: nobody would retry this write, so it is never held back */
     /* core_propose: the caller may set above_bytes. It must then check in done whether reads were deferred. */
     struct kv_deferred deferred;
     /* Inside done: the arena that holds the response. To keep the response longer, the caller may take over the arena

@@ -316,7 +316,13 @@ void lease_call_leader_changed(struct core *core);
 void lease_call_fail_all(struct core *core, int error);
 uint64_t lease_call_deadline(const struct core *core);
 
+/* abandoned.c */
+void abandoned_add(struct core *core, const struct core_request *request); /* it is canceled, or has timed out */
+bool abandoned_holds(const struct core *core);                             /* true: a new write must wait */
+void abandoned_slice(struct core *core);
+
 /* space.c */
+bool space_is_freed_by(const Etcdserverpb__InternalRaftRequest *internal);
 void space_disk_full(struct core *core, bool full);   /* reports whether the last commit ran out of space */
 static inline void space_look_soon(struct core *core) /* checks the free space in this turn or the next */
 {

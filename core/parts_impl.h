@@ -26,6 +26,15 @@ struct core_waiting {
     struct core_request *request;
 };
 
+/* abandoned.c. Only the newer run grows, so that steady cancellations do not keep the older one from ending. */
+struct abandoned {
+    struct abandoned_run {
+        size_t bytes;
+        uint64_t index; /* the bytes count until it is applied */
+    } older, newer;
+    struct list held; /* of core_waiting */
+};
+
 /* propose.c. The first three lists link core_request.node, and are sorted by expires_ms. */
 struct proposals {
     uint64_t first_id; /* this run's ids are above it */
@@ -36,6 +45,7 @@ struct proposals {
     struct list doubtful;   /* in flight during a leader change, and possibly lost */
     struct list waiting;    /* of core_waiting */
     uint64_t held_until_ms; /* proposals wait until then, after a pause of this process */
+    struct abandoned abandoned;
 };
 
 /* forwarded.c: messages from other members that Raft cannot handle yet. */

@@ -25,6 +25,7 @@ void propose_init(struct core *core)
     list_init(&core->proposals.timeouts);
     list_init(&core->proposals.doubtful);
     list_init(&core->proposals.waiting);
+    list_init(&core->proposals.abandoned.held);
     uint64_t clock = (uint64_t)core->wall_ms & 0xffffffffff;
     core->proposals.next_id = (core->config.member_id & 0xffff) << 48 | clock << 8;
     core->proposals.first_id = core->proposals.next_id;
@@ -289,6 +290,12 @@ int propose_internal(struct core *core, struct core_request *request, Etcdserver
     struct shared *data = encode(internal, request->encoded);
     internal->header = NULL;
     int error = kind == PROPOSE_ADMITTED ? admit(core, request, internal, data->len) : 0;
+    /* A full disk can stop apply, so the requests that free space must still reach the log. */
+    if (error == 0 && kind == PROPOSE_ADMITTED && abandoned_holds(core) && !space_is_freed_by(internal) &&
+        !request->cleans_up) {
+        propose_queue(core, request, data, &core->proposals.abandoned.held);
+        return 0;
+    }
     if (error == 0) {
         error = give_to_raft(core, request, data, kind);
     }
@@ -373,6 +380,7 @@ void propose_refuse(struct core *core, int refusal)
     struct list waiting;
     list_init(&waiting);
     list_splice(&waiting, &core->proposals.waiting);
+    list_splice(&waiting, &core->proposals.abandoned.held);
     while (!list_empty(&waiting)) {
         propose_end(core, list_first(&waiting, struct core_waiting, node)->request, refusal);
     }
@@ -431,7 +439,7 @@ static bool quorum_reached_since(struct core *core, uint64_t since_ms)
 /* Chooses among etcd's errors for a proposal that timed out (errors.tsv). */
 static int timeout_error(struct core *core, const struct core_request *request)
 {
-    if (request->state == REQUEST_WAITING) {
+    if (request->state == REQUEST_WAITING && (core->leader == RAFT_NONE || !abandoned_holds(core))) {
         return ERR_CONTEXT_DEADLINE_EXCEEDED; /* it never found a leader (grpc.md) */
     }
     if (request->begun_ms < core->elected.ms &&
@@ -468,6 +476,7 @@ bool propose_timeouts(struct core *core)
             return false;
         }
         core->stats.proposals_failed_total++;
+        abandoned_add(core, request);
         propose_end(core, request, timeout_error(core, request));
     }
     return true;

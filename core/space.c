@@ -14,7 +14,7 @@
 #define KEPT_FROM_DELETES ((size_t)512 << 10)
 
 /* Requests that free space or change an alarm. They are admitted as long as the WAL's reserve lasts. */
-static bool frees_space(const Etcdserverpb__InternalRaftRequest *internal)
+bool space_is_freed_by(const Etcdserverpb__InternalRaftRequest *internal)
 {
     return internal->compaction != NULL || internal->lease_revoke != NULL || internal->alarm != NULL ||
            internal->delete_range != NULL;
@@ -70,7 +70,7 @@ bool core_disk_full(const struct core *core)
 
 static int admit_space(struct core *core, const Etcdserverpb__InternalRaftRequest *internal, size_t bytes)
 {
-    if (frees_space(internal)) {
+    if (space_is_freed_by(internal)) {
         uint64_t kept = internal->delete_range != NULL ? KEPT_FROM_DELETES : 0;
         return core->env->space(core->env).total_bytes < bytes + kept ? ERR_NO_SPACE : 0;
     }

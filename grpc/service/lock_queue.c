@@ -147,6 +147,7 @@ static void withdraw(struct lock_queue *queue)
     internal.txn = &txn;
     struct core_request *request = mem_zalloc(sizeof *request);
     request->done = withdrawn;
+    request->cleans_up = true;
     request->who = access_known(queue->services, queue->call);
     if (core_propose(queue->services->core, request, &internal) != 0) {
         free(request);

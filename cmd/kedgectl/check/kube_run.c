@@ -19,6 +19,7 @@ enum {
     SETUP_WRITES = 64,    /* in flight */
     BACKLOG_SECONDS = 15, /* of writes; beyond it the store counts as overloaded */
     DRAIN_SECONDS = 70,
+    FAILED_DRAIN_SECONDS = 10, /* the check has failed already, and the server may be gone */
     MAX_STREAMS = 16,
 };
 
@@ -252,25 +253,6 @@ static bool idle(const struct kube *k)
     return k->writes == 0 && k->calls == 0 && list_empty(&k->reads);
 }
 
-/* Waits for all requests and, once they are open, for the watches. After the time limit nothing is retried. */
-static void drain(struct run *r)
-{
-    struct kube *k = &r->k;
-    uint64_t since = clock_monotonic_ns();
-    while (!idle(k)) {
-        if (clock_monotonic_ns() - since > DRAIN_SECONDS * KUBE_SECOND) {
-            k->result->overloaded = k->result->overloaded || (k->measuring && k->result->stopped == NULL);
-            kube_stop(k, "requests did not finish");
-        }
-        step(r, UINT64_MAX);
-    }
-    since = clock_monotonic_ns();
-    while (k->first_revision != 0 && !kube_watches_current(k) &&
-           clock_monotonic_ns() - since < CHECK_CLEANUP_MS * KUBE_MS) {
-        step(r, UINT64_MAX);
-    }
-}
-
 static bool time_to_tell(struct run *r)
 {
     uint64_t now = clock_monotonic_ns();
@@ -279,6 +261,32 @@ static bool time_to_tell(struct run *r)
     }
     r->told_ns = now;
     return true;
+}
+
+/* Waits for all requests and, once they are open, for the watches. After the time limit nothing is retried. */
+static void drain(struct run *r)
+{
+    struct kube *k = &r->k;
+    uint64_t since = clock_monotonic_ns();
+    while (!idle(k)) {
+        uint64_t limit_s = k->result->errors > 0 ? FAILED_DRAIN_SECONDS : DRAIN_SECONDS;
+        if (time_to_tell(r)) {
+            fprintf(stderr, "  waiting for requests to finish: %llu errors\n", (unsigned long long)k->result->errors);
+        }
+        if (clock_monotonic_ns() - since > limit_s * KUBE_SECOND) {
+            k->result->overloaded = k->result->overloaded || (k->measuring && k->result->stopped == NULL);
+            kube_stop(k, "requests did not finish");
+        }
+        step(r, UINT64_MAX);
+    }
+    since = clock_monotonic_ns();
+    while (k->first_revision != 0 && !kube_watches_current(k) &&
+           clock_monotonic_ns() - since < CHECK_CLEANUP_MS * KUBE_MS) {
+        if (time_to_tell(r)) {
+            fprintf(stderr, "  waiting for the watches to catch up\n");
+        }
+        step(r, UINT64_MAX);
+    }
 }
 
 static void create_objects(struct run *r)

@@ -248,7 +248,10 @@ static const char *confirm(struct check *c, unsigned *nodes, int *status)
         c->options.nodes = *nodes;
         *status = run_once(c);
         const char *problem = why_inconclusive(&c->result, *status);
-        if (problem != NULL || passed(&c->result)) {
+        /* A run that was too slow refutes its size, also if it then stopped early, as it does near the quota. */
+        bool refuted = *status == 0 && !check_interrupted() && watches_exact(&c->result) &&
+                       !(writes_fast(&c->result) && watches_fast(&c->result));
+        if (!refuted && (problem != NULL || passed(&c->result))) {
             return problem;
         }
     }

@@ -1,0 +1,45 @@
+/* Backpressure for abandoned proposals (law 5). A write that is canceled or times out stops counting against the
+ * admission limit, but its entry stays in the Raft log. Clients that time out and retry could therefore grow the log
+ * faster than the disks take it. So new writes wait outside the log while too much abandoned data is not applied yet.
+ * A write that is abandoned while it waits costs nothing more.
+ *
+ * A follower does not know the index of its proposals. So abandoned data counts until this member has applied the log
+ * as far as it reached at that time. */
+#include "core/core_impl.h"
+
+#define MAX_ABANDONED_BYTES ((size_t)4 << 20)
+
+void abandoned_add(struct core *core, const struct core_request *request)
+{
+    struct abandoned *a = &core->proposals.abandoned;
+    if (request->state == REQUEST_PROPOSED) {
+        a->newer.bytes += shared_bytes(request->data).len;
+        a->newer.index = raft_status(core->raft).last_index;
+    }
+}
+
+static bool is_too_much(const struct abandoned *a)
+{
+    return a->older.bytes + a->newer.bytes >= MAX_ABANDONED_BYTES;
+}
+
+bool abandoned_holds(const struct core *core)
+{
+    const struct abandoned *a = &core->proposals.abandoned;
+    return is_too_much(a) || !list_empty(&a->held);
+}
+
+void abandoned_slice(struct core *core)
+{
+    struct abandoned *a = &core->proposals.abandoned;
+    /* The second test matters if a new leader has truncated the log below that index. */
+    while (a->older.bytes + a->newer.bytes > 0 &&
+           (core->applied >= a->older.index || core->applied >= raft_status(core->raft).last_index)) {
+        a->older = a->newer;
+        a->newer = (struct abandoned_run){0};
+    }
+    if (!list_empty(&a->held) && !is_too_much(a)) {
+        list_splice(&core->proposals.waiting, &a->held);
+        propose_waiting(core);
+    }
+}
