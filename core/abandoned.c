@@ -18,18 +18,7 @@ void abandoned_add(struct core *core, const struct core_request *request)
     }
 }
 
-static bool is_too_much(const struct abandoned *a)
-{
-    return a->older.bytes + a->newer.bytes >= MAX_ABANDONED_BYTES;
-}
-
-bool abandoned_holds(const struct core *core)
-{
-    const struct abandoned *a = &core->proposals.abandoned;
-    return is_too_much(a) || !list_empty(&a->held);
-}
-
-void abandoned_slice(struct core *core)
+void abandoned_forget_applied(struct core *core)
 {
     struct abandoned *a = &core->proposals.abandoned;
     /* The second test matters if a new leader has truncated the log below that index. */
@@ -38,8 +27,10 @@ void abandoned_slice(struct core *core)
         a->older = a->newer;
         a->newer = (struct abandoned_run){0};
     }
-    if (!list_empty(&a->held) && !is_too_much(a)) {
-        list_splice(&core->proposals.waiting, &a->held);
-        propose_waiting(core);
-    }
+}
+
+bool abandoned_holds(const struct core *core)
+{
+    const struct abandoned *a = &core->proposals.abandoned;
+    return a->older.bytes + a->newer.bytes >= MAX_ABANDONED_BYTES;
 }

@@ -55,7 +55,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     bool more = apply_slice(core);
     more |= read_serve(core);
     more |= propose_timeouts(core);
-    abandoned_slice(core);
+    propose_resume(core);
     more |= read_retry(core);
     more |= compact_slice(core);
     auto_compact_slice(core);

@@ -125,6 +125,7 @@ void propose_end(struct core *core, struct core_request *request, int error); /*
 void propose_stamp(struct core *core);          /* starts the timeouts of the proposals since the last turn */
 bool propose_timeouts(struct core *core);       /* true: more are due */
 void propose_waiting(struct core *core);        /* hands the queued proposals to Raft, now that there is a leader */
+void propose_resume(struct core *core);         /* does the same once the abandoned proposals are applied */
 void propose_leader_changed(struct core *core); /* shortens the timeouts of proposals that may be lost */
 void propose_end_lost(struct core *core);       /* fails the proposals that are known to be lost; call after apply */
 void propose_refuse(struct core *core, int refusal);
@@ -319,7 +320,7 @@ uint64_t lease_call_deadline(const struct core *core);
 /* abandoned.c */
 void abandoned_add(struct core *core, const struct core_request *request); /* it is canceled, or has timed out */
 bool abandoned_holds(const struct core *core);                             /* true: a new write must wait */
-void abandoned_slice(struct core *core);
+void abandoned_forget_applied(struct core *core);
 
 /* space.c */
 bool space_is_freed_by(const Etcdserverpb__InternalRaftRequest *internal);

@@ -32,7 +32,6 @@ struct abandoned {
         size_t bytes;
         uint64_t index; /* the bytes count until it is applied */
     } older, newer;
-    struct list held; /* of core_waiting */
 };
 
 /* propose.c. The first three lists link core_request.node, and are sorted by expires_ms. */
@@ -46,6 +45,7 @@ struct proposals {
     struct list waiting;    /* of core_waiting */
     uint64_t held_until_ms; /* proposals wait until then, after a pause of this process */
     struct abandoned abandoned;
+    struct list behind_abandoned; /* of core_waiting */
 };
 
 /* forwarded.c: messages from other members that Raft cannot handle yet. */

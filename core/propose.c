@@ -25,7 +25,7 @@ void propose_init(struct core *core)
     list_init(&core->proposals.timeouts);
     list_init(&core->proposals.doubtful);
     list_init(&core->proposals.waiting);
-    list_init(&core->proposals.abandoned.held);
+    list_init(&core->proposals.behind_abandoned);
     uint64_t clock = (uint64_t)core->wall_ms & 0xffffffffff;
     core->proposals.next_id = (core->config.member_id & 0xffff) << 48 | clock << 8;
     core->proposals.first_id = core->proposals.next_id;
@@ -293,7 +293,7 @@ int propose_internal(struct core *core, struct core_request *request, Etcdserver
     /* A full disk can stop apply, so the requests that free space must still reach the log. */
     if (error == 0 && kind == PROPOSE_ADMITTED && abandoned_holds(core) && !space_is_freed_by(internal) &&
         !request->cleans_up) {
-        propose_queue(core, request, data, &core->proposals.abandoned.held);
+        propose_queue(core, request, data, &core->proposals.behind_abandoned);
         return 0;
     }
     if (error == 0) {
@@ -354,6 +354,15 @@ void propose_waiting(struct core *core)
     }
 }
 
+void propose_resume(struct core *core)
+{
+    abandoned_forget_applied(core);
+    if (!list_empty(&core->proposals.behind_abandoned) && !abandoned_holds(core)) {
+        list_splice(&core->proposals.waiting, &core->proposals.behind_abandoned);
+        propose_waiting(core);
+    }
+}
+
 /* --- lost proposals and timeouts ---------------------------------------------------------------------------------- */
 
 /* A proposal that was sent to the old leader may be lost, and only a timeout can show that. So it now gets at most one
@@ -380,7 +389,7 @@ void propose_refuse(struct core *core, int refusal)
     struct list waiting;
     list_init(&waiting);
     list_splice(&waiting, &core->proposals.waiting);
-    list_splice(&waiting, &core->proposals.abandoned.held);
+    list_splice(&waiting, &core->proposals.behind_abandoned);
     while (!list_empty(&waiting)) {
         propose_end(core, list_first(&waiting, struct core_waiting, node)->request, refusal);
     }
