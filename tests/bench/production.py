@@ -55,9 +55,9 @@ def metric(member: Server, *names: str) -> float:
 class Members:
     """Three members that can be killed and started again without losing count of what they have used."""
 
-    def __init__(self, kind: str, folder: str, authority: certificates.Authority, flags: list[str],
+    def __init__(self, kind: str, directory: str, authority: certificates.Authority, flags: list[str],
                  program: str | None = None, ports: list[list[int]] | None = None) -> None:
-        self.kind, self.folder, self.authority, self.flags = kind, folder, authority, flags
+        self.kind, self.directory, self.authority, self.flags = kind, directory, authority, flags
         self.program = [program or PROGRAMS[kind]]
         self.ports = ports or [[free_port(), free_port()] for _ in range(3)]
         self.used_by_dead = (0.0, 0)
@@ -67,8 +67,8 @@ class Members:
 
     def start(self, i: int) -> Server:
         initial = ",".join(f"m{n}=https://127.0.0.1:{peer}" for n, (_, peer) in enumerate(self.ports))
-        folder = os.path.join(self.folder, f"m{i}")
-        return Server(self.kind, folder, f"m{i}", self.ports[i], initial, self.flags, self.authority, self.program)
+        directory = os.path.join(self.directory, f"m{i}")
+        return Server(self.kind, directory, f"m{i}", self.ports[i], initial, self.flags, self.authority, self.program)
 
     @property
     def members(self) -> list[Server]:
