@@ -152,9 +152,10 @@ static bool next_moment(const struct backup_manifest *note, const char **text, i
         return false;
     }
     *text = rest + 1;
-    *revision = note->revision - strtoll(*text, &rest, 10);
-    *at_s = note->state_s - before_s;
-    bool good = rest != *text && (*rest == ',' || *rest == '\0');
+    int64_t before_revisions = strtoll(*text, &rest, 10);
+    bool good = rest != *text && (*rest == ',' || *rest == '\0') &&
+                !__builtin_sub_overflow(note->revision, before_revisions, revision) &&
+                !__builtin_sub_overflow(note->state_s, before_s, at_s);
     *text = *rest == ',' ? rest + 1 : rest;
     return good;
 }
@@ -360,5 +361,5 @@ bool backup_manifest_parse(struct bytes text, struct backup_manifest *out)
     }
     arena_free(&arena);
     return valid && backup_name_parse(out->name, &time_s) && out->revision >= 0 && out->slot_s >= 0 &&
-           out->time_s >= 0 && out->time_s < INT64_C(253402300800) && is_intact(text, out);
+           out->state_s >= 0 && out->time_s >= 0 && out->time_s < INT64_C(253402300800) && is_intact(text, out);
 }

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "raft/wal/wal_excerpt.h"
+#include "snapshot/backup/backup_plan.h"
 #include "snapshot/backup/backup_segment.h"
 #include "snapshot/stream/zstd.h"
 #include <stdlib.h>
@@ -16,6 +17,9 @@ static void try_note(struct bytes text)
     if (backup_manifest_parse(text, &note)) {
         char beside[BACKUP_NAME_BYTES];
         CHECK(backup_manifest_name_of(note.name, beside));
+        backup_manifest_revision_at(&note, backup_manifest_since_s(&note), NULL);
+        backup_manifest_time_of(&note, 1);
+        backup_cut_complete_s(&note, note.time_s);
         backup_manifest_print(&note, &printed);
         CHECK(backup_manifest_parse(buffer_bytes(&printed), &again));
         CHECK(strncmp(again.member, note.member, sizeof note.member - 8) == 0 && /* its end may cut a character */
