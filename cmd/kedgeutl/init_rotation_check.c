@@ -121,13 +121,13 @@ static void check_member(struct survey *survey, const struct init_member *member
     if (said == NULL) {
         return;
     }
-    if (survey->stage == INIT_STAGE_NONE) {
-        check_only_ca(survey, member->name, said);
-        return;
-    }
     if (said->n_links >= survey->rotation->members->count) {
         add_line(survey, obstacles, "%s knows %zu members, but members/ has %zu. Write the missing ones with --add.",
                  member->name, said->n_links + 1, survey->rotation->members->count);
+    }
+    if (survey->stage == INIT_STAGE_NONE) {
+        check_only_ca(survey, member->name, said);
+        return;
     }
     if (!trusts_new_ca(survey, said)) {
         add_line(survey, obstacles, "%s does not trust the new CA yet. Copy its certificates to its host.",
