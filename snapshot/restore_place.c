@@ -297,8 +297,15 @@ static int rename_durably(struct restore_place *p, const char *from, const char 
     return atomic_file_commit(-1, from, to, ATOMIC_FILE_REPLACE) == 0 ? 0 : failed(p, to);
 }
 
-/* Moves the files of one directory into another. Subdirectories stay. */
-static int move_files(struct restore_place *p, const char *from, const char *to)
+static bool is_wal_file(const char *name)
+{
+    static const char *const names[] = {"*.wal", "*.wal.broken", "0.tmp", "1.tmp", NULL};
+    static const char history[] = "history-"; /* core/member/history_file.h */
+    return is_one_of(name, names) || strncmp(name, history, sizeof history - 1) == 0;
+}
+
+/* Moves a WAL into another directory. Anything else stays, because the directory may be shared with other programs. */
+static int move_wal(struct restore_place *p, const char *from, const char *to)
 {
     struct dirent **entries;
     const int count = scandir(from, &entries, NULL, alphasort);
@@ -309,7 +316,8 @@ static int move_files(struct restore_place *p, const char *from, const char *to)
     for (int i = 0; i < count; i++) {
         char *source = mem_printf("%s/%s", from, entries[i]->d_name),
              *target = mem_printf("%s/%s", to, entries[i]->d_name);
-        error = error != 0 || is_dir(source) ? error : rename_durably(p, source, target);
+        error = error != 0 || is_dir(source) || !is_wal_file(entries[i]->d_name) ? error
+                                                                                 : rename_durably(p, source, target);
         free(source);
         free(target);
         free(entries[i]);
@@ -326,7 +334,7 @@ static int set_aside(struct restore_place *p, bool of_wal)
     char *member = mem_printf("%s/member", dir);
     int error = dir_make_parents(member) == 0 && owner_copy(p->data_dir, damaged) == 0 ? 0 : failed(p, dir);
     if (error == 0) {
-        error = of_wal ? move_files(p, top, dir) : rename_durably(p, p->target, member);
+        error = of_wal ? move_wal(p, top, dir) : rename_durably(p, p->target, member);
     }
     free(damaged);
     free(dir);
@@ -344,9 +352,12 @@ static int set_old_data_aside(struct restore_place *p)
 static int place_log(struct restore_place *p)
 {
     if (p->aside != NULL) {
-        const int error = move_files(p, p->wal, p->wal_dir);
+        static const char *const own[] = {"*.wal", "0.tmp", "1.tmp", "damaged", "lost+found", NULL};
+        const int error = move_wal(p, p->wal, p->wal_dir);
         rmdir(p->wal);
-        return error != 0 || owner_copy(p->data_dir, p->wal_dir) == 0 ? error : failed(p, p->wal_dir);
+        /* A new disk belongs to root. A directory that other programs use keeps its owner. */
+        const bool give = error == 0 && holds_only(p->wal_dir, own);
+        return !give || owner_copy(p->data_dir, p->wal_dir) == 0 ? error : failed(p, p->wal_dir);
     }
     int error = rename_durably(p, p->wal, p->wal_dir);
     p->log_placed = error == 0;

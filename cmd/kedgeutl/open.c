@@ -275,6 +275,7 @@ int commands_open(struct cli_call *call)
     signal(SIGINT, on_ending);
     signal(SIGTERM, on_ending);
     signal(SIGHUP, on_ending);
+    signal(SIGPIPE, on_ending);
     error = scratch_make(&place);
     int status =
         error != NULL ? cli_fail(CLI_ERROR, "%s", error) : restore_point_find(call, place.path, &ending, &past);

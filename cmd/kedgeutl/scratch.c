@@ -30,7 +30,7 @@ static bool remove_tree(const char *path)
 
 /* --- cleanup on a signal ------------------------------------------------------------------------------------------ */
 
-static const int endings[] = {SIGINT, SIGTERM, SIGHUP};
+static const int endings[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
 static const char *_Atomic in_use;
 
 static void on_ending(int number)

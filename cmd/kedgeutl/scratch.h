@@ -1,6 +1,6 @@
-/* A temporary directory that exists while a command runs. It may hold decrypted data, so SIGINT, SIGTERM and SIGHUP
- * also remove it. A command that handles these signals itself (required if it has two such directories) must remove
- * it itself. If a command is killed, the next one removes its directory. */
+/* A temporary directory that exists while a command runs. It may hold decrypted data, so SIGINT, SIGTERM, SIGHUP and
+ * SIGPIPE also remove it. A command that handles these signals itself (required if it has two such directories) must
+ * remove it itself. If a command is killed, the next one removes its directory. */
 #ifndef CMD_KEDGEUTL_SCRATCH_H
 #define CMD_KEDGEUTL_SCRATCH_H
 

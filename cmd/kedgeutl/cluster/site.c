@@ -4,6 +4,7 @@
 #include "base/os/dir.h"
 #include "base/os/owner.h"
 #include "base/os/read_file.h"
+#include "base/text/shell.h"
 #include "cmd/kedgeutl/init_config.h"
 #include "core/start/peer_urls.h"
 #include "server/repair/peer_client.h"
@@ -41,12 +42,26 @@ static char *unquote(char *text)
     return text + 1;
 }
 
+/* The file may belong to the member's user. Variables such as LD_PRELOAD or OPENSSL_CONF would run its code as root. */
+static bool is_setting(const char *name)
+{
+    static const char *const prefixes[] = {"AWS_",     "ETCD_",       "KEDGE_",   "SSL_CERT_", "HTTPS_PROXY",
+                                           "NO_PROXY", "https_proxy", "no_proxy", "TMPDIR"};
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        const size_t len = strlen(prefixes[i]);
+        if (strncmp(name, prefixes[i], len) == 0) {
+            return name[len + strspn(name + len, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")] == '\0';
+        }
+    }
+    return false;
+}
+
 void site_take_variables(struct bytes text, void (*set)(const char *name, const char *value))
 {
     char *copy = mem_printf("%.*s", (int)text.len, text.len == 0 ? "" : (const char *)text.data), *rest = copy;
     for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
         const char *name = trim(strsep(&line, "="));
-        if (line != NULL && *name != '\0' && name[strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")] == '\0') {
+        if (line != NULL && is_setting(name)) {
             set(name, unquote(trim(line)));
         }
     }
@@ -105,6 +120,43 @@ static const char *read_config(struct site *site, const char *given)
 
 /* --- the data ----------------------------------------------------------------------------------------------------- */
 
+/* Returns the first symbolic link in the path that a user other than root owns, and whose target that user does not. */
+static const char *foreign_link(struct arena *arena, const char *path)
+{
+    for (const char *end = path; *end != '\0';) {
+        end = strchrnul(end + 1, '/');
+        const char *part = arena_printf(arena, "%.*s", (int)(end - path), path);
+        struct stat link, target;
+        if (lstat(part, &link) == 0 && S_ISLNK(link.st_mode) && link.st_uid != 0 && stat(part, &target) == 0 &&
+            target.st_uid != link.st_uid) {
+            return part;
+        }
+    }
+    return NULL;
+}
+
+/* A compromised member could plant a link, so that root reads or changes files for it. */
+static const char *check_links(const struct site *site)
+{
+    struct arena *arena = site->arena;
+    const char *data_dir = site->config.data_dir;
+    const char *wal_dir =
+        *site->config.wal_dir != '\0' ? site->config.wal_dir : arena_printf(arena, "%s/member/wal", data_dir);
+    const char *const paths[] = {arena_printf(arena, "%s/member/snap/db", data_dir),
+                                 arena_printf(arena, "%s/damaged", data_dir),
+                                 arena_printf(arena, "%s/damaged", wal_dir)};
+    for (size_t i = 0; geteuid() == 0 && i < sizeof paths / sizeof paths[0]; i++) {
+        const char *link = foreign_link(arena, paths[i]);
+        if (link != NULL) {
+            return arena_printf(arena,
+                                "%s is a symbolic link to another user's files, so nothing was changed. Remove it, or "
+                                "if you trust it, run `chown -h root %s`",
+                                link, shell_quote(arena, link));
+        }
+    }
+    return NULL;
+}
+
 /* A starting member holds the lock on this directory, and a running one that on its WAL. */
 static const char *lock_member(struct site *site, bool only_look)
 {
@@ -136,6 +188,7 @@ const char *site_open(struct site *site, struct arena *arena, const char *config
 {
     *site = (struct site){.arena = arena, .lock = -1};
     const char *error = read_config(site, config_file);
+    error = error != NULL ? error : check_links(site);
     error = error != NULL ? error : lock_member(site, only_look);
     if (error == NULL && !site->running) {
         old_data_read(arena, site->config.data_dir, site->config.wal_dir, &site->old);

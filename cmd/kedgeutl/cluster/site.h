@@ -42,8 +42,8 @@ bool site_is_self(const struct site *site, const struct kv_member *member);
 /* The cluster's members according to the old data, or else to a running member or the configuration. */
 const struct kv_member *site_members(const struct site *site, size_t *count);
 
-/* Adds the variables of a systemd environment file to the environment, unless they are set. Lines that are no
- * assignment are skipped, as systemd does. */
+/* Calls `set` for each variable in a systemd environment file that configures kedge or its access to a bucket. Other
+ * lines are skipped. */
 void site_take_variables(struct bytes text, void (*set)(const char *name, const char *value));
 
 #endif

@@ -152,7 +152,7 @@ const char *takeover_interruption(const struct site *site)
     const char *error = NULL, *stage = arena_printf(site->arena, "%s/" SNAPSHOT_RESTORE_STAGE, site->config.data_dir);
     if (access(site->old.files.db, F_OK) != 0 && access(stage, F_OK) == 0 &&
         glob(aside_path(site, "*-restore*"), 0, NULL, &found) == 0) {
-        const char *old_dir = shell_quote(site->arena, found.gl_pathv[found.gl_pathc - 1]);
+        const char *old_dir = shell_quote(site->arena, printable(site->arena, found.gl_pathv[found.gl_pathc - 1]));
         error =
             arena_printf(site->arena,
                          "an earlier run was interrupted after it had moved this member's data to %s. To continue with "
