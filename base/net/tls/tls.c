@@ -72,11 +72,12 @@ static SSL_CTX *make_context(struct tls *tls, char **reason)
     if (o->verify) {
         tls_verify_init(tls, context);
     }
-    if (!tls_files_load(context, o, reason)) {
+    bool ca_damaged = false;
+    if (!tls_files_load(context, o, &ca_damaged, reason)) {
         SSL_CTX_free(context);
         return NULL;
     }
-    tls_inventory_update(tls, context);
+    tls_inventory_update(tls, context, ca_damaged);
     return context;
 }
 

@@ -26,7 +26,8 @@ __attribute__((format(printf, 2, 3))) static bool refuse(char **reason, const ch
 
 typedef bool pem_loader(SSL_CTX *context, struct pem_reader *pem, const struct tls_options *o, char **reason);
 
-static bool load(SSL_CTX *context, const char *path, pem_loader *loader, const struct tls_options *o, char **reason)
+static bool load(SSL_CTX *context, const char *path, pem_loader *loader, const struct tls_options *o, bool *damaged,
+                 char **reason)
 {
     struct buffer text = {0};
     const char *call;
@@ -37,7 +38,8 @@ static bool load(SSL_CTX *context, const char *path, pem_loader *loader, const s
         size_t mark = bytes_has_prefix(buffer_bytes(&text), bytes_str(BYTE_ORDER_MARK)) ? strlen(BYTE_ORDER_MARK) : 0;
         struct pem_reader pem = {.data = text.data + mark, .len = text.len - mark};
         loaded = loader(context, &pem, o, reason);
-        if (loaded && pem.damaged > 0) {
+        *damaged = pem.damaged > 0;
+        if (loaded && *damaged) {
             log_warn("ignored a damaged PEM block; repair or remove it", log_str("path", path));
         }
     }
@@ -154,15 +156,16 @@ static bool load_system_authorities(SSL_CTX *context, char **reason)
     return true;
 }
 
-bool tls_files_load(SSL_CTX *context, const struct tls_options *o, char **reason)
+bool tls_files_load(SSL_CTX *context, const struct tls_options *o, bool *ca_damaged, char **reason)
 {
-    if (*o->cert_file != '\0' &&
-        !(load(context, o->cert_file, load_chain, o, reason) && load(context, o->key_file, load_key, o, reason))) {
+    bool damaged;
+    if (*o->cert_file != '\0' && !(load(context, o->cert_file, load_chain, o, &damaged, reason) &&
+                                   load(context, o->key_file, load_key, o, &damaged, reason))) {
         return false;
     }
     if (!o->verify) {
         return true;
     }
     return *o->ca_file == '\0' ? load_system_authorities(context, reason)
-                               : load(context, o->ca_file, load_authorities, o, reason);
+                               : load(context, o->ca_file, load_authorities, o, ca_damaged, reason);
 }

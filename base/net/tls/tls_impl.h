@@ -72,6 +72,7 @@ struct tls {
         struct arena arena;
         struct tls_certificate *items;
         size_t count;
+        bool ca_damaged; /* ca_file has a damaged PEM block, which may be a CA that is missing from `items` */
     } inventory;
 };
 
@@ -112,13 +113,13 @@ void tls_verify_init(struct tls *tls, SSL_CTX *context);
 
 /* --- tls_files.c -------------------------------------------------------------------------------------------------- */
 
-/* On failure, *reason is a text that the caller frees. */
-bool tls_files_load(SSL_CTX *context, const struct tls_options *options, char **reason);
+/* Sets *ca_damaged if it skipped a PEM block of ca_file. On failure, *reason is a text that the caller frees. */
+bool tls_files_load(SSL_CTX *context, const struct tls_options *options, bool *ca_damaged, char **reason);
 
 /* --- tls_inventory.c ---------------------------------------------------------------------------------------------- */
 
 /* Describes the certificates of a context that was just loaded, for tls_certificates. */
-void tls_inventory_update(struct tls *tls, SSL_CTX *context);
+void tls_inventory_update(struct tls *tls, SSL_CTX *context, bool ca_damaged);
 
 /* --- tls_trust.c -------------------------------------------------------------------------------------------------- */
 

@@ -70,10 +70,10 @@ static void compare_cas(struct tls_inventory *inventory, size_t first_ca)
     }
 }
 
-void tls_inventory_update(struct tls *tls, SSL_CTX *context)
+void tls_inventory_update(struct tls *tls, SSL_CTX *context, bool ca_damaged)
 {
     const struct tls_options *o = &tls->options;
-    struct tls_inventory fresh = {0};
+    struct tls_inventory fresh = {.ca_damaged = ca_damaged};
     const X509 *leaf = SSL_CTX_get0_certificate(context);
     STACK_OF(X509) *chain = NULL;
     /* The system's CAs are left out, because the operator does not renew them. */

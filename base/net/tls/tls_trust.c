@@ -28,6 +28,13 @@ static bool is_old(const struct tls *tls, const struct tls_key_id *key)
     return ca != NULL && ca->old;
 }
 
+/* A CA may be missing only because its PEM block is damaged. If every member got that file, closing the connections
+ * would turn a bad copy into an outage. */
+static bool was_removed(const struct tls *tls, const struct tls_key_id *key)
+{
+    return !tls->inventory.ca_damaged && find_ca(tls, key) == NULL;
+}
+
 static struct tls_caller caller_of(const struct tls_trust *trust)
 {
     const struct connection *connection = trust->connection;
@@ -102,7 +109,7 @@ size_t tls_close_untrusted(struct tls *tls, size_t most, uint64_t grace_ms)
     list_each(node, &tls->trusted)
     {
         const struct tls_trust *trust = container_of(node, struct tls_trust, node);
-        if (count < most && find_ca(tls, &trust->ca) == NULL &&
+        if (count < most && was_removed(tls, &trust->ca) &&
             loop_now_ms(trust->connection->loop) >= trust->close_at_ms) {
             list_remove(node);
             list_push_back(&untrusted, node);
