@@ -7,6 +7,8 @@
  * as far as it reached at that time. */
 #include "core/core_impl.h"
 
+#include "base/budget.h"
+
 #define MAX_ABANDONED_BYTES ((size_t)4 << 20)
 
 void abandoned_add(struct core *core, const struct core_request *request)
@@ -21,9 +23,14 @@ void abandoned_add(struct core *core, const struct core_request *request)
 void abandoned_forget_applied(struct core *core)
 {
     struct abandoned *a = &core->proposals.abandoned;
-    /* The second test matters if a new leader has truncated the log below that index. */
-    while (a->older.bytes + a->newer.bytes > 0 &&
-           (core->applied >= a->older.index || core->applied >= raft_status(core->raft).last_index)) {
+    if (a->older.bytes + a->newer.bytes == 0) {
+        return;
+    }
+    /* A new leader or a snapshot may have truncated the log, which can take long to reach its old length again. */
+    uint64_t last_index = raft_status(core->raft).last_index;
+    a->older.index = earlier(a->older.index, last_index);
+    a->newer.index = earlier(a->newer.index, last_index);
+    while (a->older.bytes + a->newer.bytes > 0 && core->applied >= a->older.index) {
         a->older = a->newer;
         a->newer = (struct abandoned_run){0};
     }
