@@ -34,6 +34,19 @@ static size_t find_spans(const struct listing *l, const struct backup_lineage *l
     return backup_spans(lineage, *spans);
 }
 
+/* Two members can archive the same entries at different times, so a later file alone does not show a gap. */
+static bool ends_in_gap(const struct backup_lineage *lineage, struct backup_span last)
+{
+    for (size_t i = 0; i < lineage->backup_count; i++) {
+        const struct backup_manifest *backup = &lineage->backups[i];
+        if (backup_manifest_is_good(backup) && backup->index > 0 &&
+            backup_reach(lineage, backup, NULL).end.index >= lineage->end.index) {
+            return false;
+        }
+    }
+    return last.to_s < lineage->end.time_s;
+}
+
 /* --- JSON --------------------------------------------------------------------------------------------------------- */
 
 static void json_text(struct listing *l, const char *name, const char *text)
@@ -106,7 +119,7 @@ static void json_lineage(struct listing *l, const struct backup_lineage *lineage
     for (size_t i = 1; i < count; i++) {
         json_span(l, i == 1, spans[i - 1].to_s + 1, spans[i].from_s - 1);
     }
-    if (count > 0 && spans[count - 1].to_s < lineage->end.time_s) {
+    if (count > 0 && ends_in_gap(lineage, spans[count - 1])) {
         json_span(l, count == 1, spans[count - 1].to_s + 1, lineage->end.time_s);
     }
     buffer_printf(&l->out, "]}");
@@ -172,7 +185,7 @@ static void print_lineage(struct listing *l, const struct backup_lineage *lineag
     for (size_t i = 0; i < count; i++) {
         buffer_printf(&l->out, "  restorable: %s to %s\n", backup_time_text(l->arena, spans[i].from_s),
                       backup_time_text(l->arena, spans[i].to_s));
-        if (i + 1 < count || spans[i].to_s < lineage->end.time_s) {
+        if (i + 1 < count || ends_in_gap(lineage, spans[i])) {
             print_gap(l, spans[i].to_s + 1, i + 1 < count ? spans[i + 1].from_s - 1 : lineage->end.time_s);
         }
     }

@@ -3,6 +3,8 @@
 
 import json
 import os
+import re
+import shutil
 
 import tally
 from archive import PUBLIC, with_key
@@ -54,6 +56,18 @@ def test_a_missing_segment(site):
     wait_for("a full backup", lambda: metric(member, "kedge_backup_successes_total") == 1)
     check_equal("gaps", metric(member, "kedge_backup_log_holes_total"), 1)
     check_equal("after the full backup", site.restored(), last)
+
+
+def test_entries_that_two_members_archived_leave_no_gap(site):
+    member = site.member(ARCHIVE)
+    lineage = start_archiving(member)
+    last, = write_segments(member, 1)
+    member.stop()
+    directory, name = os.path.split(segment_of(site, last))
+    shutil.copy(f"{directory}/{name}", f"{directory}/{re.sub('-[0-9]{8}T', '-20990101T', name)}")
+    check_equal("gaps", site.lineage(lineage)["gaps"], [])
+    table = kedgeutl("backup", "list", site.backups).out
+    check("restorable:" in table and "gap:" not in table, table)
 
 
 def check_corrupt_segment(site, member, *identity):
