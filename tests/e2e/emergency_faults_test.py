@@ -109,6 +109,19 @@ def test_a_second_restore_with_a_dedicated_wal_directory(cluster, m1, m2, _):
 
 
 @with_cluster()
+def test_recover_does_not_call_backups_of_two_lineages_unreadable(cluster, m1, _m2, m3):
+    revision = cluster.put("b")
+    cluster.wait_archived(revision)
+    cluster.kill()
+    done(m1, "restore", f"--revision={revision - 1}", f"--identity={cluster.key}")
+    cluster.start(m1)
+    cluster.back_up()
+    cluster.kill()
+    shutil.rmtree(m3.data)
+    refused(m3, "`kedgeutl restore --lineage`", "recover", "--dry-run")
+
+
+@with_cluster()
 def test_the_later_of_two_recoveries_wins(cluster, m1, m2, m3):
     cluster.kill()
     os.rename(cluster.backups, f"{cluster.backups}.unmounted")

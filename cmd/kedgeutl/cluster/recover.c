@@ -156,6 +156,10 @@ static const char *better_choice(const struct comparison *c)
         return arena_printf(arena, "%s may have more data. Compare the Raft indexes in `kedgectl endpoint status`",
                             c->unknown_name);
     }
+    if (c->backups == NULL && c->destination.catalog.count > 1) {
+        return "the backups may have more data. Compare their lineages with `kedgeutl backup list`, and to use one, "
+               "run `kedgeutl restore --lineage`";
+    }
     if (c->backups == NULL && *c->site->config.backup_dir != '\0') {
         return "the backups may have more data, but cannot be read. Check that their destination is mounted or "
                "reachable";
