@@ -373,11 +373,12 @@ const char *start_reason_text(enum start_reason reason)
         [START_VOTER_EXPECTED] = "the cluster expects a new voting member with these peer URLs, which must start with "
                                  "an empty data directory",
         [START_NOT_A_MEMBER] = "this member was removed from the cluster, or was never added to it",
-        [START_ADDED_NOT_FOUNDER] = "this member was added to a running cluster, but is told to found a new one",
+        [START_ADDED_NOT_FOUNDER] =
+            "this member was added to a running cluster, but is configured to bootstrap a new one",
         [START_ALREADY_STARTED] = "the member has run before, but its data directory is empty",
         [START_REMOVED_CANNOT_FORCE] =
             "this member was removed from its cluster and cannot start a new cluster with its old ID",
-        [START_FOUNDED_BEFORE] = "the cluster was founded before, and no member that knows it answers",
+        [START_FOUNDED_BEFORE] = "the cluster was bootstrapped before, and no member that knows it responds",
     };
     return texts[reason];
 }

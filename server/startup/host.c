@@ -407,8 +407,9 @@ static void remove_bootstrap_file(const struct config *config)
         (void)dir_sync_of(path);
     } else if (errno != ENOENT && access(path, F_OK) == 0) {
         log_warn("failed to remove the bootstrap file", log_str("path", path), log_str("error", strerror(errno)),
-                 log_str("advice", "remove it yourself; while it exists, this member founds a new cluster if it loses "
-                                   "its data"));
+                 log_str("advice",
+                         "remove it yourself; while it exists, this member bootstraps a new cluster if it loses "
+                         "its data"));
     }
 }
 

@@ -265,7 +265,7 @@ static const char *step_text(struct member *member, const struct start *start, e
     case ADVICE_ALLOW_FOUNDING:
         return arena_printf(
             arena,
-            "to found a new, empty cluster instead, run `touch %s` on every member, in a directory that "
+            "to bootstrap a new, empty cluster instead, run `touch %s` on every member, in a directory that "
             "kedge can write to",
             shell_quote(arena, config->bootstrap_file));
     default:
