@@ -42,6 +42,7 @@ type Cluster struct {
 	keep    bool
 
 	certificate *certificate // nil without TLS
+	identity    *Identity    // set instead if the members have configuration files
 
 	mu      sync.Mutex
 	nodes   []*Node

@@ -67,6 +67,9 @@ func NewNetwork() (*Network, error) {
 // ErrNotPermitted is why network namespaces are skipped.
 var ErrNotPermitted = errors.New("no network namespaces here")
 
+// Address is the machine's own address on the bridge.
+func (w *Network) Address() string { return w.subnet + "254" }
+
 // host makes a namespace and gives its address and how to run a program in it.
 func (w *Network) host(number int) (string, []string, error) {
 	name := fmt.Sprintf("%sn%d", w.bridge, number)

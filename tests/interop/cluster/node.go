@@ -30,6 +30,7 @@ type Node struct {
 	Peer    string // host:port at which its peers reach it
 
 	Launcher *Launcher // if set, it starts the member's processes
+	Config   string    // if set, this configuration file has all of the member's settings
 
 	cluster    *Cluster
 	listenPeer string   // differs from Peer behind a relay
@@ -59,20 +60,22 @@ func (n *Node) Conn() *grpc.ClientConn { return n.conn }
 // Dial makes a connection of the caller's own.
 func (n *Node) Dial() (*grpc.ClientConn, error) {
 	backoff := grpc.ConnectParams{MinConnectTimeout: 500 * time.Millisecond}
-	if n.cluster.certificate != nil {
+	if n.cluster.clientTLS() != nil {
 		backoff.MinConnectTimeout = 20 * time.Second // includes the handshake, which is slow on a busy machine
 	}
 	backoff.Backoff.BaseDelay = 10 * time.Millisecond
 	backoff.Backoff.Multiplier = 1.3
 	backoff.Backoff.MaxDelay = 100 * time.Millisecond
-	return grpc.NewClient("passthrough:///"+n.Client, grpc.WithTransportCredentials(n.cluster.credentials()),
-		grpc.WithConnectParams(backoff), grpc.WithDisableServiceConfig(),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))
+	return grpc.NewClient("passthrough:///"+n.Client, append(n.cluster.DialOptions(), grpc.WithConnectParams(backoff),
+		grpc.WithDisableServiceConfig(), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))...)
 }
 
 func (n *Node) command() []string {
 	client, peer := n.ClientURL(), n.PeerURL()
 	command := append(append([]string{}, n.prefix...), strings.Fields(n.Program)...)
+	if n.Config != "" {
+		return append(command, "--config-file="+n.Config)
+	}
 	command = append(command, "--name="+n.Name, "--data-dir="+n.Data(),
 		"--listen-client-urls="+client, "--advertise-client-urls="+client,
 		"--listen-peer-urls="+n.cluster.url(n.listenPeer), "--initial-advertise-peer-urls="+peer,
@@ -94,6 +97,13 @@ func (n *Node) Start() error {
 	}
 	n.process, n.paused = process, false
 	return nil
+}
+
+// Process returns the member's process, or nil if it was stopped.
+func (n *Node) Process() *member.Process {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.process
 }
 
 // Pid returns the ID of the member's process, or 0 if it was stopped.

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -69,15 +70,19 @@ func (c *Cluster) enableTLS() error {
 	return nil
 }
 
-func (c *Cluster) credentials() credentials.TransportCredentials {
-	if c.certificate == nil {
-		return insecure.NewCredentials()
+// DialOptions are what every client needs to reach the members.
+func (c *Cluster) DialOptions() []grpc.DialOption {
+	switch {
+	case c.identity != nil:
+		return []grpc.DialOption{grpc.WithTransportCredentials(credentials.NewTLS(c.clientTLS())), grpc.WithContextDialer(c.identity.dial)}
+	case c.certificate != nil:
+		return []grpc.DialOption{grpc.WithTransportCredentials(credentials.NewTLS(c.clientTLS()))}
 	}
-	return credentials.NewTLS(c.certificate.client)
+	return []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
 }
 
 func (c *Cluster) url(address string) string {
-	if c.certificate == nil {
+	if c.certificate == nil && c.identity == nil {
 		return "http://" + address
 	}
 	return "https://" + address
@@ -85,6 +90,9 @@ func (c *Cluster) url(address string) string {
 
 // clientTLS is a client's configuration, or nil if the cluster does not use TLS.
 func (c *Cluster) clientTLS() *tls.Config {
+	if c.identity != nil {
+		return c.identity.config()
+	}
 	if c.certificate == nil {
 		return nil
 	}

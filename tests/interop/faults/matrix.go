@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -15,10 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"kedge/tests/interop/cluster"
 )
@@ -83,7 +79,7 @@ type matrix struct {
 // matrixMain returns the exit status: 1 if a cell is worse, and 2 if one could not run.
 func matrixMain(ctx context.Context, o *options) int {
 	if !o.matrix.isolated && o.rounds > 0 {
-		return isolate(ctx)
+		return cluster.Isolate(ctx, "faults")
 	}
 	worse, err := runMatrix(ctx, o)
 	switch {
@@ -94,27 +90,6 @@ func matrixMain(ctx context.Context, o *options) int {
 		return 1
 	}
 	return 0
-}
-
-// isolate runs this command again in new mount and network namespaces, so that
-// no mount, link or name outlives the run or affects the machine.
-func isolate(ctx context.Context) int {
-	scratch, err := os.MkdirTemp("", "kedge-faults-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "faults:", err)
-		return 2
-	}
-	defer os.Remove(scratch)
-	child := exec.CommandContext(ctx, "/proc/self/exe", append(os.Args[1:], "-isolated", "-folder", scratch)...)
-	child.Stdout, child.Stderr = os.Stdout, os.Stderr
-	child.Env = append(os.Environ(), "NO_PROXY=*", "no_proxy=*")
-	child.SysProcAttr = &syscall.SysProcAttr{Unshareflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET, Pdeathsig: unix.SIGTERM}
-	child.Cancel = func() error { return child.Process.Signal(unix.SIGTERM) }
-	if err := child.Run(); child.ProcessState == nil {
-		fmt.Fprintln(os.Stderr, "faults: cannot create namespaces; run -matrix as root:", err)
-		return 2
-	}
-	return child.ProcessState.ExitCode()
 }
 
 func runMatrix(ctx context.Context, o *options) (worse int, err error) {
@@ -147,17 +122,7 @@ func runMatrix(ctx context.Context, o *options) (worse int, err error) {
 
 // prepareNamespaces keeps all data in memory, so that the clusters do not share a disk's queue.
 func (m *matrix) prepareNamespaces() (err error) {
-	for _, kind := range []string{"mnt", "net"} {
-		ours, _ := os.Readlink("/proc/self/ns/" + kind)
-		parent, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/%s", os.Getppid(), kind))
-		if ours == parent {
-			return errors.New("-isolated is internal; run the command without it")
-		}
-	}
-	if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		return fmt.Errorf("ip link set lo up: %w: %s", err, out)
-	}
-	if err := unix.Mount("tmpfs", m.scratch, "tmpfs", 0, "size=75%"); err != nil {
+	if err := cluster.PrepareIsolation(m.scratch); err != nil {
 		return err
 	}
 	m.names, err = cluster.NewNames(m.scratch)

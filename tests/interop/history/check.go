@@ -66,8 +66,9 @@ func (h *History) Check(upTo int64, leases bool) *Verdict {
 	}
 	log := h.merge(v)
 	h.checkWatches(v, log)
-	states := replay(v, log)
+	states := h.replay(v, log)
 	h.checkWrites(v, log)
+	h.checkForeignWrites(v, log)
 	h.checkReads(v, states, log)
 	h.checkOrder(v, log)
 	if leases {
@@ -77,21 +78,25 @@ func (h *History) Check(upTo int64, leases bool) *Verdict {
 	return v
 }
 
-// eventLog is what happened: the events of each revision, in order. Index 0 is
-// revision 2, the first that a cluster makes.
-type eventLog [][]Event
+// eventLog is what happened: the events of each revision, in order.
+type eventLog struct {
+	first     int64
+	revisions [][]Event
+}
+
+func (l eventLog) newest() int64 { return l.first + int64(len(l.revisions)) - 1 }
 
 func (l eventLog) at(revision int64) []Event {
-	if revision < 2 || revision-2 >= int64(len(l)) {
+	if revision < l.first || revision > l.newest() {
 		return nil
 	}
-	return l[revision-2]
+	return l.revisions[revision-l.first]
 }
 
 // merge puts together what the watches of everything saw. Each revision has at
 // least one event, because nothing is written that they don't watch.
 func (h *History) merge(v *Verdict) eventLog {
-	var log eventLog
+	log := eventLog{first: h.first}
 	for _, w := range h.watches {
 		v.Resumed += max(0, w.streams-1)
 		v.Events += len(w.events)
@@ -103,24 +108,24 @@ func (h *History) merge(v *Verdict) eventLog {
 			for end < len(w.events) && w.events[end].Mod == w.events[begin].Mod {
 				end++
 			}
-			index := w.events[begin].Mod - 2
+			index := w.events[begin].Mod - h.first
 			if index < 0 {
-				v.fail("watch %s: an event of revision %d", w.Kind.Name, index+2)
+				v.fail("watch %s: an event of revision %d", w.Kind.Name, index+h.first)
 				return log
 			}
-			for int64(len(log)) <= index {
-				log = append(log, nil)
+			for int64(len(log.revisions)) <= index {
+				log.revisions = append(log.revisions, nil)
 			}
-			if log[index] == nil {
-				log[index] = w.events[begin:end]
+			if log.revisions[index] == nil {
+				log.revisions[index] = w.events[begin:end]
 			}
 			begin = end
 		}
 	}
-	v.Revisions = len(log)
-	for i, events := range log {
+	v.Revisions = len(log.revisions)
+	for i, events := range log.revisions {
 		if events == nil {
-			v.fail("no watch has an event of revision %d", i+2)
+			v.fail("no watch has an event of revision %d", int64(i)+h.first)
 		}
 	}
 	return log
@@ -135,7 +140,7 @@ func sameEvent(a, b Event) bool {
 func (h *History) checkWatches(v *Verdict, log eventLog) {
 	for _, w := range h.watches {
 		next, wrong := 0, false
-		for revision := w.From; revision-2 < int64(len(log)) && !wrong && (w.Until == 0 || revision <= w.Until); revision++ {
+		for revision := w.From; revision <= log.newest() && !wrong && (w.Until == 0 || revision <= w.Until); revision++ {
 			for _, want := range log.at(revision) {
 				if !strings.HasPrefix(want.Key, w.Kind.Prefix) {
 					continue
@@ -174,9 +179,12 @@ func describe(e Event) string {
 
 // replay is the history of each key by revision, and checks what each event
 // says of itself and of the row before it.
-func replay(v *Verdict, log eventLog) map[string][]Event {
+func (h *History) replay(v *Verdict, log eventLog) map[string][]Event {
 	states := map[string][]Event{}
-	for _, events := range log {
+	for _, row := range h.base {
+		states[row.Key] = []Event{{Key: row.Key, Value: row.Value, Create: row.Create, Mod: row.Mod, Version: row.Version}}
+	}
+	for _, events := range log.revisions {
 		for _, e := range events {
 			before, has := stateAt(states[e.Key], e.Mod)
 			switch {
@@ -283,9 +291,9 @@ func (h *History) checkWrites(v *Verdict, log eventLog) {
 		}
 	}
 	applied := map[string]int64{}
-	for i, events := range log {
-		revision := int64(i) + 2
-		if events == nil || acknowledged[revision] != nil || strings.HasPrefix(events[0].Key, "lease/") {
+	for i, events := range log.revisions {
+		revision := int64(i) + h.first
+		if events == nil || acknowledged[revision] != nil || strings.HasPrefix(events[0].Key, "lease/") || h.isForeign(events[0].Key) {
 			continue
 		}
 		if e := events[0]; e.Delete {
@@ -310,7 +318,7 @@ func (h *History) checkWrites(v *Verdict, log eventLog) {
 
 // checkReads: each read shows what was there at the revision that it came with.
 func (h *History) checkReads(v *Verdict, states map[string][]Event, log eventLog) {
-	newest := int64(len(log)) + 1 // nobody reads when the newest revision is asked for
+	newest := log.newest() // nobody reads when the newest revision is asked for
 	var keys []string
 	for key := range states {
 		keys = append(keys, key)
@@ -377,10 +385,10 @@ func (h *History) checkOrder(v *Verdict, log eventLog) {
 	}
 	// Writes of unknown outcome that were done: their revision is known from the log.
 	at := map[string]int64{}
-	for i, events := range log {
+	for i, events := range log.revisions {
 		for _, e := range events {
 			if !e.Delete {
-				at[e.Value] = int64(i) + 2
+				at[e.Value] = int64(i) + h.first
 			}
 		}
 	}

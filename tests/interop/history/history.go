@@ -68,16 +68,30 @@ type Event struct {
 // History is safe for use by many.
 type History struct {
 	begin time.Time
+	first int64 // the first revision after the initial state
+	base  []Row // the initial state
+
+	// Foreign are the prefixes of the keys that other programs write. Their events are checked, but their writes are unknown.
+	Foreign []string
 
 	mu       sync.Mutex
 	ops      []*Op
 	watches  []*Watch
 	leases   []*Lease
+	foreign  []foreignWrite
 	failures []string
 }
 
 // New begins a history.
-func New() *History { return &History{begin: time.Now()} }
+func New() *History { return NewAt(1, nil) }
+
+// NewAt starts a history on a store that has these rows at this revision.
+func NewAt(revision int64, rows []Row) *History {
+	return &History{begin: time.Now(), first: revision + 1, base: rows}
+}
+
+// First is the revision at which a watch of the whole history starts.
+func (h *History) First() int64 { return h.first }
 
 // Now is the history's clock.
 func (h *History) Now() int64 { return int64(time.Since(h.begin)) }

@@ -76,7 +76,7 @@ func (h *History) checkKeys(v *Verdict, log eventLog) {
 		}
 	}
 	deleted := map[string]int{} // deletions that no answer tells of
-	for _, events := range log {
+	for _, events := range log.revisions {
 		for _, e := range events {
 			if e.Delete {
 				deleted[e.Key]++

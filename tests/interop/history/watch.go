@@ -207,7 +207,7 @@ func (w *Watch) askForProgress(ctx context.Context, stream pb.Watch_WatchClient)
 func endpoints(nodes []*cluster.Node) []string {
 	var list []string
 	for _, n := range nodes {
-		list = append(list, "http://"+n.Client)
+		list = append(list, n.ClientURL())
 	}
 	return list
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -162,8 +163,8 @@ func (l *Load) lookBack(ctx, watching context.Context, random *rand.Rand) {
 		case <-ctx.Done():
 		case <-time.After(time.Second):
 		}
-		if now := l.History.newest(); now > 10 {
-			from := max(2, now-1-random.Int64N(min(now-2, l.Past.Load())))
+		if now := l.History.newest(); now > l.History.first+8 {
+			from := now - 1 - random.Int64N(min(now-l.History.first, l.Past.Load()))
 			kind := WatchKind{Name: fmt.Sprintf("of the past %d", number), Progress: true, Previous: random.IntN(2) == 0, Fragment: random.IntN(2) == 0}
 			l.History.StartWatch(watching, l.Cluster, kind, from, now)
 		}
@@ -194,7 +195,8 @@ func (h *History) lastValue(key string) string {
 	return ""
 }
 
-func rows(kvs []*mvccpb.KeyValue) []Row {
+// Rows converts the result of a read.
+func Rows(kvs []*mvccpb.KeyValue) []Row {
 	var rows []Row
 	for _, kv := range kvs {
 		rows = append(rows, Row{string(kv.Key), short(kv.Value), kv.CreateRevision, kv.ModRevision, kv.Version})
@@ -230,6 +232,9 @@ func swapRequest(op *Op) *pb.TxnRequest {
 // long, and with their number.
 func short(value []byte) string {
 	trimmed := bytes.TrimRight(value, " ")
+	if len(trimmed) > 64 { // only other programs write such values
+		return fmt.Sprintf("%d bytes with CRC %x", len(value), crc32.ChecksumIEEE(value))
+	}
 	if len(trimmed) == len(value) {
 		return string(value)
 	}
@@ -268,7 +273,7 @@ func (h *History) perform(ctx context.Context, conn *grpc.ClientConn, op *Op) {
 		if answer, err = kv.Txn(ctx, swapRequest(op)); err == nil {
 			header, op.Done = answer.Header, answer.Succeeded
 			if !op.Done {
-				op.Rows = rows(answer.Responses[0].GetResponseRange().Kvs)
+				op.Rows = Rows(answer.Responses[0].GetResponseRange().Kvs)
 			}
 		}
 	case PutPair:
@@ -280,7 +285,7 @@ func (h *History) perform(ctx context.Context, conn *grpc.ClientConn, op *Op) {
 	default:
 		var answer *pb.RangeResponse
 		if answer, err = kv.Range(ctx, rangeRequest(op)); err == nil {
-			header, op.Rows = answer.Header, rows(answer.Kvs)
+			header, op.Rows = answer.Header, Rows(answer.Kvs)
 		}
 	}
 	op.Return = h.Now()
