@@ -46,6 +46,7 @@ struct member {
     bool heard;                     /* a message arrived since the last quorum check */
     uint64_t heard_ms;              /* when its last message arrived */
     bool paused;                    /* send no MsgApp until it responds (raft.md "Appending") */
+    bool probed;                    /* in state RAFT_PROBE: it was sent entries, and has not responded yet */
     bool append_wanted;             /* send a MsgApp even if there are no entries */
     uint64_t sent_commit;           /* the highest commit index sent to it */
     uint64_t commit_awaited;        /* its clients wait for this index, so commits up to it are sent at once */

@@ -6,7 +6,7 @@
 static void enter(struct member *m, enum raft_progress_state state)
 {
     m->progress.state = state;
-    m->paused = false;
+    m->paused = m->probed = false;
     m->pending_snapshot = 0;
     inflight_clear(&m->inflight);
 }
@@ -88,7 +88,7 @@ bool progress_rejected(struct member *m, uint64_t rejected, uint64_t hint)
         if (p->next <= p->match) {
             p->next = p->match + 1;
         }
-        m->paused = false;
+        m->paused = m->probed = false;
         break;
     case RAFT_SNAPSHOT:
         return false;
@@ -103,6 +103,7 @@ void progress_sent(struct member *m, size_t entries, size_t bytes)
 {
     if (m->progress.state == RAFT_PROBE) {
         m->paused = true;
+        m->probed = m->probed || entries > 0;
         return;
     }
     CHECK(m->progress.state == RAFT_REPLICATE);

@@ -20,12 +20,13 @@ static void send_heartbeat(struct raft *r, struct member *m)
 }
 
 /* Returns the entries from the follower's next index on, from memory or from a WAL read. NULL if they must be read
- * first, or if none may be sent now. */
+ * first, or if none may be sent now. A repeated probe has none: each heartbeat response repeats it, and so each
+ * linearizable read would send a follower with a hung disk the same megabyte again. */
 static const struct raft_entry *next_entries(struct raft *r, struct member *m, size_t *count)
 {
     uint64_t next = m->progress.next;
     *count = 0;
-    if (next > r->log.last || (m->progress.state == RAFT_REPLICATE && inflight_full(&m->inflight))) {
+    if (next > r->log.last || m->probed || (m->progress.state == RAFT_REPLICATE && inflight_full(&m->inflight))) {
         return NULL;
     }
     const struct raft_entry *entries = raft_log_view(&r->log, next, count);
