@@ -14,15 +14,16 @@
 #                         folder kubernetes holds its pins), for
 #                         tests/e2e/control_plane_test.py
 #   build.sh versitygw    a store of objects as well, for tests/e2e/versitygw_test.py
+#   build.sh soak         the soak test as well
 #
 # Several targets can be given at once.
 set -eu
 
 for target in "$@"; do
 	case $target in
-	older | etcd36 | robustness | kubernetes | versitygw) ;;
+	older | etcd36 | robustness | kubernetes | versitygw | soak) ;;
 	*)
-		echo "build.sh: unknown target $target (older, etcd36, robustness, kubernetes, versitygw)" >&2
+		echo "build.sh: unknown target $target (older, etcd36, robustness, kubernetes, versitygw, soak)" >&2
 		exit 2
 		;;
 	esac
@@ -110,6 +111,9 @@ if wants kubernetes; then
 fi
 if wants versitygw; then
 	official versitygw versitygw github.com/versity/versitygw/cmd/versitygw
+fi
+if wants soak; then
+	build soak ./soak
 fi
 for runner in differential faults; do
 	build "$runner" "./$runner"

@@ -1,0 +1,109 @@
+// Command soak runs a cluster from kedgeutl init with every feature on, under
+// real clients, while a seeded schedule overlaps faults with the operations of
+// the runbook. docs/internals/simulation.md describes what it checks.
+//
+//	soak -seed 1 -duration 1h -old build/released/106698b3/kedge
+//	soak -rounds restore+full-disk,crash+partition
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"kedge/tests/interop/cluster"
+)
+
+type options struct {
+	seed                           uint64
+	duration                       time.Duration
+	rounds                         string
+	nodes                          int
+	bin, old, apiserver, versitygw string
+	results, scratch               string
+	isolated                       bool
+}
+
+func parse() (*options, error) {
+	o := &options{}
+	flag.Uint64Var(&o.seed, "seed", 1, "seed of the schedule and of the clients")
+	flag.DurationVar(&o.duration, "duration", time.Hour, "time after which no further round starts")
+	flag.StringVar(&o.rounds, "rounds", "", "run only these rounds, such as restore+full-disk,crash+partition")
+	flag.IntVar(&o.nodes, "nodes", 40, "number of nodes in the Kubernetes load")
+	flag.StringVar(&o.bin, "bin", "build", "directory with kedge, kedgectl and kedgeutl")
+	flag.StringVar(&o.old, "old", "", "an older kedge to start on; the first round then upgrades it")
+	flag.StringVar(&o.apiserver, "apiserver", "kube-apiserver", "the kube-apiserver program")
+	flag.StringVar(&o.versitygw, "versitygw", "build/interop/bin/versitygw", "the S3 server")
+	flag.StringVar(&o.results, "results", "build/soak", "directory for the logs; a run replaces its subdirectory seed-SEED")
+	flag.StringVar(&o.scratch, "folder", "", "internal: directory for the bucket and temporary files")
+	flag.BoolVar(&o.isolated, "isolated", false, "internal: the process is already in its own namespaces")
+	flag.Parse()
+	if flag.NArg() > 0 {
+		return nil, fmt.Errorf("unexpected argument %s", flag.Arg(0))
+	}
+	var err error
+	if o.apiserver, err = exec.LookPath(o.apiserver); err != nil {
+		return nil, err
+	}
+	o.results = filepath.Join(o.results, fmt.Sprint("seed-", o.seed))
+	for _, path := range []*string{&o.bin, &o.old, &o.apiserver, &o.versitygw, &o.results} {
+		if *path != "" && err == nil {
+			*path, err = filepath.Abs(*path)
+		}
+	}
+	return o, err
+}
+
+func main() {
+	o, err := parse()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "soak:", err)
+		os.Exit(2)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if !o.isolated {
+		os.Exit(cluster.Isolate(ctx, "soak"))
+	}
+	if err := run(ctx, o); err != nil {
+		fmt.Printf("FAILED seed %d: %v\nThe logs are in %s.\n0 passed, 1 failed\n", o.seed, err, o.results)
+		os.Exit(1)
+	}
+	fmt.Println("1 passed, 0 failed")
+}
+
+func run(ctx context.Context, o *options) error {
+	plan, err := newSchedule(o)
+	if err != nil {
+		return err
+	}
+	if err := cluster.PrepareIsolation(o.scratch); err != nil {
+		return err
+	}
+	s := newSite(ctx, o)
+	defer s.close()
+	if err := s.setUp(); err != nil {
+		return err
+	}
+	s.started = time.Now()
+	for r := plan.next(0); r != nil && err == nil; r = plan.next(time.Since(s.started)) {
+		if err = s.play(r); err != nil {
+			err = fmt.Errorf("%s: %w", r, err)
+		}
+	}
+	if err == nil {
+		err = s.finish()
+	}
+	if err != nil {
+		s.keepEvidence()
+	}
+	s.counts.print()
+	return errors.Join(err, s.failures.all())
+}

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"kedge/tests/interop/cluster"
+)
+
+// calmTime separates two rounds.
+const calmTime = 10 * time.Second
+
+// A round overlaps a fault with an operation or with another fault.
+type round struct {
+	number    int
+	seed      uint64
+	operation *operation
+	faults    []*fault
+	toTime    bool // a restore names a time
+	spares    bool // the oldest member is not restarted
+
+	started time.Time
+	members []*host // the leader first
+	spared  *host
+	victim  *host // the only member that may lose its data
+
+	mu     sync.Mutex
+	causes map[*host][]*cause
+}
+
+func (r *round) names() (names []string) {
+	if r.operation != nil {
+		names = append(names, r.operation.name)
+	}
+	for _, f := range r.faults {
+		names = append(names, f.name)
+	}
+	return names
+}
+
+func (r *round) String() string {
+	return fmt.Sprintf("round %d, %s", r.number, strings.Join(r.names(), "+"))
+}
+
+func nodes(hosts []*host) (nodes []*cluster.Node) {
+	for _, h := range hosts {
+		nodes = append(nodes, h.Node)
+	}
+	return nodes
+}
+
+func (r *round) restartable() []*host {
+	return slices.DeleteFunc(slices.Clone(r.members), func(h *host) bool { return h == r.spared })
+}
+
+// blame records what the round does to a member, before it does so.
+func (r *round) blame(h *host, c *cause) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.causes[h] = append(r.causes[h], c)
+}
+
+// blamed reports whether a cause on some member satisfies the test.
+func (r *round) blamed(test func(*host, *cause) bool) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for h, causes := range r.causes {
+		if slices.ContainsFunc(causes, func(c *cause) bool { return test(h, c) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// affects reports whether the member may have missed the last writes before it was stopped.
+func (r *round) affects(h *host) bool {
+	crashed := slices.ContainsFunc(r.faults, func(f *fault) bool { return f.name == "crash" })
+	return crashed || r.blamed(func(other *host, c *cause) bool { return other == h && c != stopped })
+}
+
+func (r *round) explainsExit(h *host, how string) bool {
+	how = strings.TrimSuffix(how, " (core dumped)")
+	return r.blamed(func(other *host, c *cause) bool { return other == h && slices.Contains(c.exits, how) })
+}
+
+// cast chooses the members' roles.
+func (s *site) cast(r *round, random *rand.Rand) error {
+	leader, _, err := s.cluster.Leader(s.ctx) // this also learns the members' IDs
+	if err != nil {
+		return err
+	}
+	members := s.members()
+	originals := members[:3]
+	if r.spares {
+		r.spared, originals = members[0], members[1:3]
+	}
+	r.victim = originals[random.IntN(len(originals))]
+	i := slices.IndexFunc(members, func(h *host) bool { return h.Node == leader })
+	r.members = slices.Concat(members[i:], members[:i])
+	r.started, r.causes = time.Now(), map[*host][]*cause{}
+	return nil
+}
+
+func between(random *rand.Rand, from, to int) time.Duration {
+	return time.Duration(from*1000+random.IntN((to-from)*1000)) * time.Millisecond
+}
+
+func (s *site) play(r *round) error {
+	random := rand.New(rand.NewPCG(r.seed, 0))
+	if err := s.cast(r, random); err != nil {
+		return err
+	}
+	say("%s; %s leads %d members", r, r.members[0], len(r.members))
+	s.round.Store(r)
+	var parts sync.WaitGroup
+	results := make([]error, 1+len(r.faults))
+	// The operation starts at 8 s, so a fault starts shortly before it or during its first steps.
+	for i, f := range r.faults {
+		delay, length, random := between(random, 0, 16), between(random, 20, 40), rand.New(rand.NewPCG(r.seed, uint64(i+1)))
+		if r.operation == restore && (f == lostDisk || f == corruption) {
+			delay /= 3 // a restored cluster has only one copy of its data at first
+		}
+		if f == lostDisk {
+			length /= 2
+		}
+		parts.Go(func() { results[i] = s.suffer(r, f, random, delay, length) })
+	}
+	if r.operation != nil && s.sleep(8*time.Second) {
+		say("%s starts", r.operation.name)
+		results[len(r.faults)] = r.operation.run(s, r)
+	}
+	parts.Wait()
+	if err := errors.Join(results...); err != nil {
+		return err
+	}
+	for _, name := range r.names() {
+		s.counts.add("rounds with "+name, 1)
+	}
+	if err := s.recover(r); err != nil {
+		return err
+	}
+	s.round.Store(nil)
+	s.sleep(calmTime)
+	return errors.Join(s.verify(), s.takeSample())
+}
+
+func (s *site) suffer(r *round, f *fault, random *rand.Rand, delay, length time.Duration) error {
+	s.sleep(delay)
+	heal, err := f.inject(s, r, random)
+	if err != nil {
+		return fmt.Errorf("cannot inject %s: %w", f.name, err)
+	}
+	s.sleep(length)
+	say("%s ends", f.name)
+	return heal()
+}

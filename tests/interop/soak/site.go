@@ -1,0 +1,181 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kedge/tests/interop/cluster"
+)
+
+// site is the cluster with everything around it.
+type site struct {
+	*options
+	ctx      context.Context
+	started  time.Time
+	network  *cluster.Network
+	cluster  *cluster.Cluster
+	identity cluster.Identity
+	launcher *cluster.Launcher // for the processes that are not members
+	bucket   *bucket
+	clients  *clients
+	round    atomic.Pointer[round]
+	failures failures
+	counts   counts
+	samples  []sample
+	cleanups []func()
+
+	mu      sync.Mutex
+	hosts   []*host // the members, oldest first
+	renewal int     // the number of the last certificate renewal
+	lineage string  // as the members last reported it
+}
+
+func newSite(ctx context.Context, o *options) *site {
+	ctx, cancel := context.WithCancel(ctx)
+	s := &site{options: o, ctx: ctx, launcher: cluster.NewLauncher(), counts: counts{byName: map[string]int{}}}
+	s.cleanups = append(s.cleanups, cancel)
+	return s
+}
+
+func (s *site) close() {
+	s.cleanups[0]()
+	for _, cleanup := range slices.Backward(s.cleanups) {
+		cleanup()
+	}
+}
+
+func (s *site) members() []*host {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.hosts)
+}
+
+func (s *site) path(elements ...string) string {
+	return filepath.Join(append([]string{s.results}, elements...)...)
+}
+
+func (s *site) sleep(d time.Duration) bool {
+	select {
+	case <-s.ctx.Done():
+	case <-time.After(d):
+	}
+	return s.ctx.Err() == nil
+}
+
+// settings turn on what kedgeutl init leaves off. Everything periodic runs far more often than by default.
+const settings = `
+audit-log: "HOME/audit.log"
+audit-log-max: "8MiB"
+backup-keep: "last=3"
+scrub-interval: "3m"
+snapshot-count: 2000
+enable-distributed-tracing: true
+distributed-tracing-address: "COLLECTOR"
+distributed-tracing-sampling-rate: 10000
+`
+
+// setUp follows docs/guides/production.md, and then enables authentication.
+func (s *site) setUp() (err error) {
+	if err := errors.Join(os.RemoveAll(s.results), os.MkdirAll(s.results, 0o700)); err != nil {
+		return err
+	}
+	if s.network, err = cluster.NewNetwork(); err != nil {
+		return err
+	}
+	s.cleanups = append(s.cleanups, s.network.Close)
+	s.cluster = cluster.Configured(s.results, s.network, &s.identity)
+	collector, err := s.startCollector()
+	if err != nil {
+		return err
+	}
+	if err := s.startBucket(); err != nil {
+		return err
+	}
+	arguments := []string{"init", "prod", "--backup-dir=" + s.bucket.url(), "--config-dir=/HOME/etc", "--data-dir=/HOME/data"}
+	for range 3 {
+		h, err := s.newHost()
+		if err != nil {
+			return err
+		}
+		if s.old != "" {
+			h.use(s.old)
+		}
+		s.enter(h)
+		arguments = append(arguments, h.Name+"="+h.address())
+	}
+	if _, err := s.utl(arguments...); err != nil {
+		return err
+	}
+	for _, h := range s.hosts {
+		if err := s.configure(h, collector); err != nil {
+			return err
+		}
+	}
+	if err := s.giveToClients("prod/admin"); err != nil {
+		return err
+	}
+	for _, command := range []string{"status --wait", "user add root --no-password", "user grant-role root root", "auth enable",
+		"put " + coldKey + " " + coldValue, "backup now --wait"} {
+		if _, err := s.ctl(strings.Fields(command)...); err != nil {
+			return err
+		}
+	}
+	if err := s.noteLineage(); err != nil {
+		return err
+	}
+	return s.startFirstClients()
+}
+
+// configure edits a member's files in prod, and starts the member.
+func (s *site) configure(h *host, collector string) error {
+	file := s.path("prod/members", h.Name, "kedge.yaml")
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	edits := strings.NewReplacer(`"@hourly"`, `"2m"`, `"30s"`, `"5s"`, `"HOME`, `"/HOME`, "COLLECTOR", collector)
+	if err := os.WriteFile(file, []byte(edits.Replace(string(text)+settings)), 0o600); err != nil {
+		return err
+	}
+	if err := h.install(filepath.Dir(file), true); err != nil {
+		return err
+	}
+	h.start()
+	return nil
+}
+
+func (s *site) enter(h *host) {
+	s.mu.Lock()
+	s.hosts = append(s.hosts, h)
+	s.mu.Unlock()
+	s.cluster.Enter(h.Node)
+}
+
+func (s *site) leave(h *host) {
+	s.mu.Lock()
+	s.hosts = slices.DeleteFunc(s.hosts, func(other *host) bool { return other == h })
+	s.mu.Unlock()
+	s.cluster.Leave(h.Node)
+}
+
+// giveToClients makes a directory of prod the certificates of the operator and of every client.
+func (s *site) giveToClients(directory string) error {
+	// A link changes all three files at once for the programs that are starting.
+	copied, err := os.MkdirTemp(s.scratch, "client-")
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(os.CopyFS(copied, os.DirFS(s.path(directory))), os.Symlink(copied, s.path("client.new")),
+		os.Rename(s.path("client.new"), s.path("client"))); err != nil {
+		return fmt.Errorf("cannot copy %s: %w", directory, err)
+	}
+	return s.identity.Restart(copied)
+}
