@@ -7,15 +7,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SEED_SECONDS 60 /* a run that takes longer hangs, which is noticed as well */
+#define SEED_SECONDS 60 /* of CPU time, so that a busy machine does not pass for a bug that makes the run hang */
 
 static void run_here(const struct sim_config *config)
 {
     struct sim_result result;
-    alarm(SEED_SECONDS);
+    setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = SEED_SECONDS}, NULL);
     (config->matrix ? matrix_run_seed : sim_run)(config, &result);
     if (result.failed) {
         dprintf(STDERR_FILENO, "%s\n", result.message);
@@ -61,7 +62,7 @@ bool sim_hunt_seed(const struct sim_config *config, char *line, size_t size)
     close(ends[0]);
     int status = 0;
     waitpid(child, &status, 0);
-    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM) {
+    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF) {
         snprintf(line, size, "it hangs");
     }
     return !WIFEXITED(status) || WEXITSTATUS(status) != 0;
