@@ -130,7 +130,14 @@ static const char *send_change(struct session *s, uint64_t id, void *state, int 
     struct change *change = state;
     const struct session_call what = {change->path, false, s->timeout_ms};
     *change->id = id;
-    return session_unary(s, &what, change->request, change->type, (ProtobufCMessage **)&change->response);
+    enum grpc_code code;
+    const char *error = session_unary_code(s, s->client, &s->call->arena, &what, change->request, change->type,
+                                           (ProtobufCMessage **)&change->response, &code);
+    const bool promotes = change->type == &etcdserverpb__member_promote_response__descriptor;
+    return promotes && code == GRPC_DEADLINE_EXCEEDED
+               ? arena_printf(&s->call->arena, "%s%s", error,
+                              cli_advice(" (if you authenticate with a certificate, use the leader's endpoint)"))
+               : error;
 }
 
 static int run_change(struct session *s, struct change change, const char *done)

@@ -101,6 +101,7 @@ void member_print_settings(struct printer *printer, const char *name, uint64_t i
 struct outcome {
     const char *error; /* in the change's arena; NULL if there is a response */
     bool temporary;
+    bool unanswered; /* it is temporary, and no member has decided on the request */
     ProtobufCMessage *response;
 };
 
@@ -112,9 +113,10 @@ static struct outcome send_request(struct member_change *change, const char *pat
     struct outcome outcome = {0};
     enum grpc_code code;
     outcome.error = session_unary_code(s, s->client, &change->arena, &what, request, type, &outcome.response, &code);
+    outcome.unanswered = code == GRPC_UNAVAILABLE || code == GRPC_DEADLINE_EXCEEDED;
     /* Other errors share the gRPC code of a learner that is behind, so only etcd's exact text identifies it. */
-    outcome.temporary = code == GRPC_UNAVAILABLE || code == GRPC_DEADLINE_EXCEEDED ||
-                        (outcome.error != NULL && strcmp(outcome.error, error_text(ERR_LEARNER_NOT_READY)) == 0);
+    outcome.temporary =
+        outcome.unanswered || (outcome.error != NULL && strcmp(outcome.error, error_text(ERR_LEARNER_NOT_READY)) == 0);
     return outcome;
 }
 
@@ -397,6 +399,31 @@ static const char *learner_lacks(struct member_change *change, const Etcdserverp
     return lacks;
 }
 
+/* A follower forwards a promotion with the caller's token. A caller that authenticates with a certificate has none, so
+ * only the leader can serve it. Returns whether the leader has promoted the learner. */
+static bool promote_at_leader(struct member_change *change, const ProtobufCMessage *request)
+{
+    size_t count;
+    bool promoted = false;
+    struct endpoint_result *results = member_change_probe(change, NULL, NULL, &count);
+    for (size_t i = 0; i < count; i++) {
+        const Etcdserverpb__StatusResponse *status = (const Etcdserverpb__StatusResponse *)results[i].response;
+        if (results[i].error == NULL && status->header != NULL && status->header->member_id == status->leader) {
+            const struct endpoint_request promotion = {
+                .what = {CLUSTER_MEMBER_PROMOTE, false, change->session->timeout_ms},
+                .request = request,
+                .type = &etcdserverpb__member_promote_response__descriptor,
+                .at_once = true};
+            struct endpoint_result *result = endpoints_ask(change->session, &results[i].endpoint, 1, &promotion);
+            promoted = result->error == NULL;
+            endpoints_free(result, 1);
+            break;
+        }
+    }
+    endpoints_free(results, count);
+    return promoted;
+}
+
 const char *member_change_promote(struct member_change *change)
 {
     Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
@@ -427,6 +454,9 @@ const char *member_change_promote(struct member_change *change)
         } else {
             struct outcome outcome = send_request(change, CLUSTER_MEMBER_PROMOTE, &request.base,
                                                   &etcdserverpb__member_promote_response__descriptor);
+            if (outcome.unanswered && promote_at_leader(change, &request.base)) {
+                outcome = (struct outcome){0};
+            }
             error = after_request(change, outcome, "promote the learner", &refusal);
         }
     }
