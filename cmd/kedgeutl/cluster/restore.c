@@ -26,7 +26,23 @@ const char commands_cluster_restore_about[] =
     "The member's old data moves to the directory damaged in its data directory. The cluster keeps its ID, every\n"
     "member gets a new one, and the revision is bumped. The command refuses while the other members have a quorum.";
 
-static void print_loss(const struct site *site, const struct restore_point *past, const struct takeover *t)
+/* The old data of a member that was down or lagging lacks writes that the cluster acknowledged. */
+static void print_better_undo(const struct site *site, const char *where, const struct restore_point *past)
+{
+    const struct old_data *old = &site->old;
+    const struct backup_lineage *own = backup_catalog_lineage(&past->destination.catalog, old->lineage);
+    if (own == NULL || own->end.index <= old->last.index || own->end.revision <= old->revision) {
+        return;
+    }
+    printf("That returns to this member's old data, which ends before the backups (revision %" PRId64 ").\n"
+           "To keep their later writes, run this instead: kedgeutl restore --config-file %s --lineage %" PRIx64
+           "%s %s\n",
+           own->end.revision, shell_quote(site->arena, site->config_file), old->lineage,
+           past->keys != NULL ? " --identity KEY_FILE" : "", shell_quote(site->arena, where));
+}
+
+static void print_loss(const struct site *site, const char *where, const struct restore_point *past,
+                       const struct takeover *t)
 {
     const struct old_data *old = &site->old;
     if (site->running || old->problem != NULL) {
@@ -55,6 +71,7 @@ static void print_loss(const struct site *site, const struct restore_point *past
                shell_quote(site->arena, site->config_file), shell_quote(site->arena, t->old_dir),
                *site->config.wal_dir != '\0' ? " --source-wal-dir " : "",
                *site->config.wal_dir != '\0' ? shell_quote(site->arena, wal) : "");
+        print_better_undo(site, where, past);
     }
 }
 
@@ -105,7 +122,7 @@ static int restore_from(struct cli_call *call, struct site *site, const char *wh
     }
     printf("%s %s.\n", t.source.dry_run ? "Would restore" : "Restored",
            restore_point_describe(&call->arena, past, t.result.source_revision));
-    print_loss(site, past, &t);
+    print_loss(site, where, past, &t);
     takeover_print_next_steps(site, &t);
     return CLI_OK;
 }
