@@ -26,6 +26,8 @@ static void explain(struct start *start)
     const char *text = start_reason_text(reason);
     if (reason == START_NO_QUORUM && facts->survey.failure != NULL) {
         start_because(start, facts->survey.failure);
+    } else if (reason == START_FOUNDED_BEFORE && facts->survey.failure != NULL) {
+        start_because(start, arena_printf(&start->arena, "%s (%s)", text, facts->survey.failure));
     } else if (text != NULL) {
         start_because(start, text);
     } else if (start->why == NULL) {

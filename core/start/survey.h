@@ -14,6 +14,7 @@ struct survey_reply {
     uint64_t cluster_id;
     const struct kv_member *members;
     size_t member_count;
+    bool untrusted; /* with a failure: the peer is running, but one side refused the other's certificate */
 
     const char *status_failure; /* why the status request failed, or NULL */
     bool has_status;            /* false for etcd, and for a kedge release without repairs */

@@ -88,6 +88,7 @@ void peer_client_ask(const struct config *config, struct arena *arena, const str
     for (size_t i = 0; i < count; i++) {
         struct survey_reply *reply = &replies[i];
         reply->failure = read_members(&questions[i], arena, reply);
+        reply->untrusted = questions[i].untrusted;
         if (reply->failure != NULL && patient) {
             log_warn("failed to get cluster response",
                      log_str("address", arena_printf(arena, "%s/members", reply->url)),

@@ -48,6 +48,7 @@ static void on_done(struct http1_client *client, const char *failure)
     struct question *question = exchange->question;
     struct arena *arena = exchange->arena;
     if (failure != NULL) {
+        question->untrusted = net_failure_is_of_certificate(client->failure_kind);
         fail(exchange, failure);
         return;
     }

@@ -18,6 +18,7 @@ struct question {
     /* The result, in the arena. */
     bool over;
     const char *failure; /* NULL: a complete response with status 200 */
+    bool untrusted;      /* the failure is that one side refused the other's certificate */
     int status;          /* 0: no complete response */
     struct bytes answer;
     struct http1_header *answer_headers;

@@ -76,6 +76,7 @@ static int read_records(struct reading *r, struct backend *db)
     old->revision = last_revision(read);
     error = kv_lineage_read(read, &lineage);
     old->lineage = lineage.id;
+    old->history = lineage.history;
     error = error != 0 ? error : backend_scan(read, BACKEND_MEMBERS, bytes_str(""), take_member, r);
     error = error != 0 ? error : backend_scan(read, BACKEND_MEMBERS_REMOVED, bytes_str(""), take_id, r);
     backend_read_end(read);

@@ -10,7 +10,7 @@
 struct old_data {
     struct member_files files;
     const char *problem; /* why the database cannot be read; NULL if it can */
-    uint64_t cluster_id, lineage;
+    uint64_t cluster_id, lineage, history;
     int64_t revision; /* of the database, which may lack the last writes */
     struct kv_member *members;
     size_t member_count;

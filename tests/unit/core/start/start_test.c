@@ -53,8 +53,12 @@ static void ask(struct start *start, const struct survey_asker *asker, struct su
                                                           .history = w.peers[i].history,
                                                           .serves = true,
                                                           .heard = w.peers[i].hears};
-                *reply =
-                    (struct survey_reply){reply->url, NULL, w.cluster_id, w.members, PEERS + 1, NULL, true, status};
+                *reply = (struct survey_reply){.url = reply->url,
+                                               .cluster_id = w.cluster_id,
+                                               .members = w.members,
+                                               .member_count = PEERS + 1,
+                                               .has_status = true,
+                                               .status = status};
                 reply->cluster_id += w.peers[i].other_cluster;
             }
         }
