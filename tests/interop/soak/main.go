@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -87,6 +88,7 @@ func run(ctx context.Context, o *options) error {
 	if err := cluster.PrepareIsolation(o.scratch); err != nil {
 		return err
 	}
+	runtime.GOMAXPROCS(1) // the clients mostly sleep, and waking a second thread for each request costs more than it gains
 	s := newSite(ctx, o)
 	defer s.close()
 	if err := s.setUp(); err != nil {

@@ -110,7 +110,20 @@ func (s *site) finish() error {
 	s.clients.stopWatches()
 	s.clients.check(revision)
 	return errors.Join(s.until("a restore of the last write", time.Minute, func() error { return s.compareBackup(revision) }),
-		s.checkAuditLogs(), s.checkResources())
+		s.checkLineages(), s.checkAuditLogs(), s.checkResources())
+}
+
+// checkLineages expects no lineage that the operator has not started. One would make a restore ambiguous.
+func (s *site) checkLineages() error {
+	out, err := s.utl("backup", "list", s.bucket.url(), "-w", "json")
+	var list struct{ Lineages []struct{ ID, Origin string } }
+	if err := errors.Join(err, json.Unmarshal([]byte(out), &list)); err != nil {
+		return err
+	}
+	if restores := s.counts.get("rounds with restore"); len(list.Lineages) != 1+restores {
+		return fmt.Errorf("after %d restores, the bucket has the lineages %v", restores, list.Lineages)
+	}
+	return nil
 }
 
 // checkAuditLogs expects each member to record a write of its own, with its user.
