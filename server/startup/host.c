@@ -347,6 +347,34 @@ static bool may_need_restore(const struct start *start)
            (start->decision.advice & (ADVICE_RESTORE_FILES | ADVICE_RESTORE_BACKUP)) != 0;
 }
 
+static void remove_bootstrap_file(const struct config *config)
+{
+    const char *path = config->bootstrap_file;
+    if (*path == '\0') {
+        return;
+    }
+    if (unlink(path) == 0) {
+        (void)dir_sync_of(path);
+    } else if (errno != ENOENT && access(path, F_OK) == 0) {
+        log_warn("failed to remove the bootstrap file", log_str("path", path), log_str("error", strerror(errno)),
+                 log_str("advice",
+                         "remove it yourself; while it exists, this member bootstraps a new cluster if it loses "
+                         "its data"));
+    }
+}
+
+/* A bootstrap file that was copied again must not outlast the proof that the cluster exists. The peer that gave the
+ * proof may be stopped at the next start. */
+static enum start_result run_once(const struct member *member, struct start *start)
+{
+    const bool knew = start->facts.known_as_started;
+    const enum start_result result = start_run(start);
+    if (start->facts.known_as_started && !knew) {
+        remove_bootstrap_file(member->config);
+    }
+    return result;
+}
+
 static enum start_result run_until_settled(struct member *member, struct start *start)
 {
     const uint64_t begun_ms = clock_monotonic_ns() / 1000000;
@@ -354,7 +382,7 @@ static enum start_result run_until_settled(struct member *member, struct start *
     bool hinted = false;
     char *logged = NULL;
     enum start_result result;
-    while ((result = start_run(start)) == START_WAITING) {
+    while ((result = run_once(member, start)) == START_WAITING) {
         /* Only work extends systemd's start timeout. An endless wait would block the boot and package upgrades, and
          * hide the failure. A restart loses nothing, because the next start resumes the repair. */
         notify_busy(false);
@@ -395,22 +423,6 @@ static void take_remotes(struct member *member, const struct survey *survey)
     CHECK(members_json_read_list(buffer_bytes(&json), &member->arena, &members, &member->remote_count) == 0);
     member->remotes = members;
     buffer_free(&json);
-}
-
-static void remove_bootstrap_file(const struct config *config)
-{
-    const char *path = config->bootstrap_file;
-    if (*path == '\0') {
-        return;
-    }
-    if (unlink(path) == 0) {
-        (void)dir_sync_of(path);
-    } else if (errno != ENOENT && access(path, F_OK) == 0) {
-        log_warn("failed to remove the bootstrap file", log_str("path", path), log_str("error", strerror(errno)),
-                 log_str("advice",
-                         "remove it yourself; while it exists, this member bootstraps a new cluster if it loses "
-                         "its data"));
-    }
 }
 
 static void warn_about_forcing(struct member *member, const struct start *start)

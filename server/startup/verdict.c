@@ -142,7 +142,8 @@ static const char *first_check(struct member *member, const struct start_files *
 {
     static const char *const by_mixup[] = {
         [START_OTHER_DATABASE] = "use the database and the WAL of the same member",
-        [START_OTHER_DIRECTORY] = "give each member its own directory",
+        [START_OTHER_DIRECTORY] =
+            "give each member its own directory, and each host the configuration of its own member",
         [START_OTHER_CLUSTER] =
             "to take part in the configured cluster, move the directory `member` out of the data directory and start "
             "again; to go on with this data as a cluster of one, start once with `--force-new-cluster`"};
@@ -244,7 +245,10 @@ static const char *step_text(struct member *member, const struct start *start, e
     case ADVICE_REMOVE_DATABASE:
         return remove_database(member, start->facts.files.has_spare);
     case ADVICE_START_OTHERS:
-        return "start the other members, or make them reachable";
+        return start->decision.reason == START_FOUNDED_BEFORE
+                   ? "start the other members, or make them reachable; if the members have changed, list the current "
+                     "ones in --initial-cluster and restart this member"
+                   : "start the other members, or make them reachable";
     case ADVICE_JOIN_FLAGS:
         return arena_printf(arena, "start it with `--initial-cluster-state=existing --initial-cluster=%s`",
                             shell_quote(arena, join_initial_cluster(config, &start->facts.survey)));
