@@ -33,7 +33,8 @@ struct comparison {
     uint64_t lineage;         /* of this member; 0 = unknown */
     const char *best_name;    /* the other member with the most data; NULL = none */
     struct raft_position best;
-    const char *unknown_name; /* a running member that does not report how far its log reaches */
+    const char *unknown_name;   /* a running member that does not report how far its log reaches */
+    const char *untrusted_name; /* a running member that cannot be asked, because of a certificate */
     unsigned voters, available;
     struct destination destination;
     const struct backup_lineage *backups; /* NULL = none can be restored */
@@ -75,6 +76,10 @@ static const char *compare_self(struct comparison *c, const struct survey_reply 
 static const char *compare_other(struct comparison *c, const char *name, const struct survey_reply *reply)
 {
     struct arena *arena = c->site->arena;
+    if (reply != NULL && reply->untrusted) {
+        c->untrusted_name = name;
+        return arena_printf(arena, "running, but it cannot be asked: %s", printable(arena, reply->failure));
+    }
     if (reply == NULL || reply->failure != NULL) {
         return arena_printf(arena, "no response: %s", reply != NULL ? printable(arena, reply->failure) : "no peer URL");
     }
@@ -138,6 +143,12 @@ static const char *better_choice(const struct comparison *c)
         return c->site->running
                    ? "a majority of the members is running, so no recovery is needed. See `kedgectl status`"
                    : "with this member, a majority is available, so no recovery is needed. Start it";
+    }
+    if (c->untrusted_name != NULL) {
+        return arena_printf(arena,
+                            "%s is running, but one side refused a certificate. Give every host its current "
+                            "certificates, and see `kedgectl status`",
+                            c->untrusted_name);
     }
     if (successor != NULL) {
         return arena_printf(

@@ -5,6 +5,7 @@
 #include "base/os/owner.h"
 #include "base/os/read_file.h"
 #include "base/text/shell.h"
+#include "cmd/kedgeutl/destination.h"
 #include "cmd/kedgeutl/init_config.h"
 #include "core/start/peer_urls.h"
 #include "server/repair/peer_client.h"
@@ -240,6 +241,29 @@ const struct kv_member *site_members(const struct site *site, size_t *count)
     return configured_members(site);
 }
 
+bool site_is_in_backup(const struct site *site, const struct backup_manifest *backup)
+{
+    struct url_list urls;
+    return backup != NULL && url_list_parse(site->arena, backup->peer_urls, &urls) == NULL &&
+           url_list_has(&urls, site->config.initial_advertise_peer_urls.items[0].text);
+}
+
+/* initial-cluster may name none of today's members. A restore that missed them would retire their IDs, and so stop a
+ * healthy cluster. Other clusters can share the destination, so only backups that list this member count. */
+static void add_urls_of_backups(const struct site *site, struct peer_urls *urls)
+{
+    struct destination destination;
+    const struct backup_catalog *catalog = &destination.catalog;
+    const bool is_readable = destination_open(site->arena, site->config.backup_dir, &destination) == NULL;
+    for (size_t i = 0; is_readable && i < catalog->count; i++) {
+        const struct backup_manifest *newest = backup_lineage_newest_good(&catalog->lineages[i]);
+        if (site_is_in_backup(site, newest) && backup_successor(catalog, &catalog->lineages[i]) == NULL) {
+            peer_urls_add_text(urls, newest->peer_urls);
+        }
+    }
+    destination_close(&destination);
+}
+
 void site_survey(struct site *site)
 {
     const struct config *config = &site->config;
@@ -250,6 +274,9 @@ void site_survey(struct site *site)
     site->reply_count = 0;
     peer_urls_add_members(&urls, site->old.members, site->old.member_count);
     peer_urls_add_members(&urls, configured_members(site), config->initial_member_count);
+    if (site->old.member_count == 0 && !site->running && *config->backup_dir != '\0') {
+        add_urls_of_backups(site, &urls);
+    }
     while (site->reply_count < urls.count && site->reply_count < MAX_URLS) {
         const size_t first = site->reply_count;
         for (; site->reply_count < urls.count && site->reply_count < MAX_URLS; site->reply_count++) {

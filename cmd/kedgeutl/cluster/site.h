@@ -6,6 +6,7 @@
 #include "cmd/kedgeutl/cluster/old_data.h"
 #include "core/start/survey.h"
 #include "server/config/config.h"
+#include "snapshot/backup/backup_manifest.h"
 
 #define SITE_CONFIG_FLAG                                                                                               \
     {                                                                                                                  \
@@ -34,11 +35,14 @@ struct site {
 const char *site_open(struct site *site, struct arena *arena, const char *config_file, bool only_look);
 void site_close(struct site *site);
 
-/* Asks every member that the configuration, the old data or another member names. */
+/* Asks every member that the configuration, the old data or another member names. Without old data, it also asks
+ * those in the backups. */
 void site_survey(struct site *site);
 /* The reply from one of the member's peer URLs, preferably a successful one; NULL if none was asked. */
 const struct survey_reply *site_reply_of(const struct site *site, const struct kv_member *member);
 bool site_is_self(const struct site *site, const struct kv_member *member);
+/* Whether the backup, which may be NULL, lists this member's peer URL. */
+bool site_is_in_backup(const struct site *site, const struct backup_manifest *backup);
 /* The cluster's members according to the old data, or else to a running member or the configuration. */
 const struct kv_member *site_members(const struct site *site, size_t *count);
 

@@ -22,6 +22,32 @@
 #define FIRST_YEAR_S INT64_C(1767225600) /* 2026 */
 #define REVISIONS_PER_SECOND 10000
 
+/* A member that fails the TLS handshake is running, and only its state is unknown. */
+static const char *hidden_quorum(const struct site *site)
+{
+    size_t count, voters = 0, running = 0;
+    const struct kv_member *members = site_members(site, &count);
+    const char *refusals = "";
+    for (size_t i = 0; i < count; i++) {
+        voters += !members[i].learner;
+    }
+    for (const struct survey_reply *reply = site->replies; reply < site->replies + site->reply_count; reply++) {
+        running += reply->failure == NULL || reply->untrusted;
+        if (reply->untrusted) {
+            refusals = arena_printf(site->arena, "%s\n  %s: %s", refusals, printable(site->arena, reply->url),
+                                    printable(site->arena, reply->failure));
+        }
+    }
+    if (*refusals == '\0' || running <= voters / 2) {
+        return NULL;
+    }
+    return arena_printf(site->arena,
+                        "the other members are running and may have a quorum, so nothing was changed. They cannot be "
+                        "asked, because one side refused a certificate:%s\nGive every host its current certificates. "
+                        "To restore the whole cluster, stop all members first",
+                        refusals);
+}
+
 const char *takeover_obstacle(const struct site *site)
 {
     const char *names = "";
@@ -40,12 +66,20 @@ const char *takeover_obstacle(const struct site *site)
             printable(site->arena, site->stranger_url));
     }
     if (!site->survey.quorum) {
-        return NULL;
+        return hidden_quorum(site);
     }
     if (site->survey.awaited) {
         return arena_printf(site->arena,
                             "a cluster is running on %s and expects this member, so nothing was changed. Start this "
                             "member, and it joins. To start over instead, stop %s first",
+                            names, names);
+    }
+    if (site->old.history != 0 && site->survey.history != 0 && site->old.history != site->survey.history) {
+        return arena_printf(site->arena,
+                            "a cluster is running on %s with another history than this member's data, so nothing was "
+                            "changed. It may have started empty, and this member may have the only copy. To compare "
+                            "the two, start this member and run `kedgectl status`. To give up that cluster's data, "
+                            "stop %s first",
                             names, names);
     }
     return arena_printf(site->arena,
@@ -57,6 +91,18 @@ const char *takeover_obstacle(const struct site *site)
 
 /* --- the new cluster ---------------------------------------------------------------------------------------------- */
 
+/* A learner that replaces a lost member has no name until it starts, but initial-cluster may know its peer URL. */
+static const char *name_of(const struct site *site, const struct kv_member *member)
+{
+    const struct config *config = &site->config;
+    for (size_t i = 0; *member->name == '\0' && i < config->initial_member_count; i++) {
+        if (survey_find(member, 1, UINT64_MAX, &config->initial_members[i].peer_urls) != NULL) {
+            return config->initial_members[i].name;
+        }
+    }
+    return member->name;
+}
+
 /* Every member that is expected becomes a voter, so a learner that the operator has added is left out. */
 static bool is_expected(const struct site *site, const struct kv_member *member)
 {
@@ -64,8 +110,22 @@ static bool is_expected(const struct site *site, const struct kv_member *member)
     for (size_t i = 0; i < site->config.initial_member_count; i++) {
         is_founder |= strcmp(site->config.initial_members[i].name, member->name) == 0;
     }
-    return !site_is_self(site, member) && *member->name != '\0' &&
-           (!member->learner || is_founder || kv_learner_is_expected(member));
+    return *member->name != '\0' && (!member->learner || is_founder || kv_learner_is_expected(member));
+}
+
+static bool has_name(const struct kv_member *members, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(members[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *append_name(const struct site *site, const char *list, const char *name)
+{
+    return arena_printf(site->arena, "%s%s%s", list, *list == '\0' ? "" : ", ", printable(site->arena, name));
 }
 
 static void choose_members(const struct site *site, struct takeover *t, struct snapshot_restore_config *config)
@@ -78,22 +138,22 @@ static void choose_members(const struct site *site, struct takeover *t, struct s
                                                   own_urls->count};
     config->members = members;
     config->member_count = 1;
-    t->others = "";
-    for (const struct kv_member *member = old; member < old + count; member++) {
-        if (is_expected(site, member)) {
+    t->others = t->left_out = "";
+    for (size_t i = 0; i < count; i++) {
+        struct kv_member member = old[i];
+        if (site_is_self(site, &member)) {
+            continue;
+        }
+        const char *name = name_of(site, &member);
+        member.name = has_name(old, count, name) ? member.name : name;
+        if (is_expected(site, &member)) {
             members[config->member_count++] = (struct snapshot_restore_member){
-                member->name, (const char *const *)member->peer_urls, member->peer_url_count};
-            t->others = arena_printf(site->arena, "%s%s%s", t->others, *t->others == '\0' ? "" : ", ",
-                                     printable(site->arena, member->name));
+                member.name, (const char *const *)member.peer_urls, member.peer_url_count};
+            t->others = append_name(site, t->others, member.name);
+        } else if (member.peer_url_count > 0) {
+            t->left_out = append_name(site, t->left_out, member.peer_urls[0]);
         }
     }
-}
-
-static bool is_own_backup(const struct site *site, const struct backup_manifest *backup)
-{
-    struct url_list urls;
-    return backup != NULL && url_list_parse(site->arena, backup->peer_urls, &urls) == NULL &&
-           url_list_has(&urls, site->config.initial_advertise_peer_urls.items[0].text);
 }
 
 /* Collects every ID that a member on these hosts may still have, and returns the cluster ID that goes with them. */
@@ -112,10 +172,10 @@ static uint64_t collect_ids(const struct site *site, const struct takeover *t, s
     for (size_t i = 0; i < site->survey.member_count; i++) {
         raft_ids_add(ids, site->survey.members[i].id);
     }
-    return site->survey.cluster_id != 0     ? site->survey.cluster_id
-           : site->old.cluster_id != 0      ? site->old.cluster_id
-           : is_own_backup(site, t->backup) ? t->backup->cluster_id
-                                            : founded_as;
+    return site->survey.cluster_id != 0         ? site->survey.cluster_id
+           : site->old.cluster_id != 0          ? site->old.cluster_id
+           : site_is_in_backup(site, t->backup) ? t->backup->cluster_id
+                                                : founded_as;
 }
 
 void takeover_note_backups(struct takeover *t, const struct backup_catalog *catalog)
@@ -237,6 +297,10 @@ void takeover_print_next_steps(const struct site *site, const struct takeover *t
         printf("Then start %s, without running this command there. Each sets its old data aside, joins, and becomes a "
                "voter after about ten seconds.\nIf one of them will not return, run `kedgectl member remove NAME`.\n",
                t->others);
+    }
+    if (*t->left_out != '\0') {
+        printf("Left out, because it had not finished joining: %s. Run `kedgectl member add` for it again.\n",
+               t->left_out);
     }
     if (site->old.member_count == 0 && site->survey.self == NULL) {
         printf("The members are those of initial-cluster, because the old data does not list them. Add any later "

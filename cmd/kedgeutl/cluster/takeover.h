@@ -14,9 +14,10 @@ struct takeover {
     int64_t highest_revision;              /* from takeover_note_backups */
 
     struct snapshot_restore_result result;
-    bool corrupt;        /* the error is the source's */
-    const char *old_dir; /* where the old data is now; NULL if there was none */
-    const char *others;  /* the names of the members that must join; "" if there are none */
+    bool corrupt;         /* the error is the source's */
+    const char *old_dir;  /* where the old data is now; NULL if there was none */
+    const char *others;   /* the names of the members that must join; "" if there are none */
+    const char *left_out; /* the peer URLs of the members that had not finished joining; "" if there are none */
 };
 
 /* NULL, or why the members that responded to the last survey forbid a takeover. */
