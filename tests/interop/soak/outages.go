@@ -61,7 +61,7 @@ func (s *site) watchOutages(ctx context.Context) {
 			return
 		}
 		s.counts.add("checks of status while clients failed", 1)
-		if err != nil && strings.Contains(err.Error(), "no member is reachable") && len(failing) == len(s.members()) {
+		if err != nil && strings.Contains(err.Error(), "no member is reachable") && r != nil {
 			return
 		}
 		if err != nil || r == nil || !r.isNamedBy(status, failing) {
