@@ -70,9 +70,11 @@ struct histories histories_of(struct arena *arena, const Kedgepb__History *const
 {
     struct histories out = {.sides = arena_alloc(arena, (count + 1) * sizeof *out.sides)};
     /* Members with a history ID come first, so that a member without one cannot merge two sides. */
-    for (size_t i = 0; i < 2 * count; i++) {
-        if ((descriptions[i % count]->id != 0) == (i < count)) {
-            add(arena, &out, descriptions[i % count], count);
+    for (int pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < count; i++) {
+            if ((descriptions[i]->id != 0) == (pass == 0)) {
+                add(arena, &out, descriptions[i], count);
+            }
         }
     }
     for (size_t i = 1; i < out.count; i++) {
