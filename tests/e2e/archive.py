@@ -14,7 +14,7 @@ PUBLIC = "age13y7kwg67xrzpdmkxrf2ujl8skc7fajkf0csm2hkpe3an95hylcvqmprtaj"
 
 
 def live_hash(member, revision):
-    found = json.loads(said(member, "endpoint", "hashkv", f"--rev={revision}", "-w", "json"))[0]["HashKV"]
+    found = json.loads(said(member, "endpoint", "hashkv", f"--rev={revision}", "--command-timeout=50s", "-w", "json"))[0]["HashKV"]
     return found["hash"]
 
 
