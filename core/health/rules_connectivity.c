@@ -47,10 +47,19 @@ static bool is_not_started(const struct cluster_view *view, const struct member_
     return member->presence == PRESENCE_DOWN && member->never_started && !member->explained;
 }
 
+/* Until a new member has the leader's data, it knows no other peer and serves no clients. */
+static bool is_joining(const struct cluster_view *view, const struct member_view *member)
+{
+    const struct member_view *leader = view_member(view, view->leader);
+    const Kedgepb__Link *link = leader != NULL ? view_link(leader, member) : NULL;
+    return link != NULL && link->reached &&
+           (member->never_started || (member->learner && member->vitals->applied == 0));
+}
+
 static bool is_unreachable(const struct cluster_view *view, const struct member_view *member)
 {
-    (void)view;
-    return member->presence == PRESENCE_RUNNING && member->client_error == NULL;
+    return member->presence == PRESENCE_RUNNING && member->client_error == NULL &&
+           !(member->never_started && is_joining(view, member));
 }
 
 static bool refuses_caller(const struct cluster_view *view, const struct member_view *member)
@@ -183,6 +192,9 @@ static struct broken_links find_broken_links(const struct cluster_view *view)
                 continue;
             }
             bool runs = to->presence == PRESENCE_RESPONDING || to->presence == PRESENCE_RUNNING;
+            if (!link_is_refused(link) && (is_joining(view, from) || is_joining(view, to))) {
+                continue;
+            }
             if (link_is_refused(link) || (runs && !just_started(from) && !just_started(to))) {
                 *pair(&broken, from, to) = *pair(&broken, to, from) = link;
             } else if (runs) {
@@ -295,7 +307,12 @@ static void check_links(struct report *report, struct broken_links *broken)
         report_transition(report, view_printf(view, "%s %s starting.", view_names(view, broken->connecting),
                                               is_or_are(broken->connecting)));
     }
-    const struct member_set members = view_select(view, lacks_leader);
+    struct member_set members = view_select(view, is_joining);
+    if (members.count > 0) {
+        report_transition(
+            report, view_printf(view, "%s %s joining the cluster.", view_names(view, members), is_or_are(members)));
+    }
+    members = view_select(view, lacks_leader);
     if (members.count > 0) {
         mark_explained(members);
         report_finding(report, FINDING_MEMBER_WITHOUT_LEADER, members,

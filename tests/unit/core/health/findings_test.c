@@ -686,6 +686,30 @@ static void test_planned_states_are_no_findings(void **state)
     expect("no-leader/critical/bc", "a quorum needs 2 of 3");
 }
 
+/* Until a new member has installed its snapshot, it knows only the leader, and serves no clients. */
+static void test_a_joining_member_is_no_partition(void **state)
+{
+    (void)state;
+    cut(A, C, CAUSE(UNKNOWN));
+    members[C].name = "";
+    members[C].said = NULL;
+    expect("", "is joining the cluster.");
+
+    cut(A, C, CAUSE(UNKNOWN));
+    members[C].learner = true;
+    m[C].vitals.applied = 0;
+    m[C].vitals.uptime_ms = 60000;
+    expect("", "c is joining the cluster.");
+
+    cut(A, C, CAUSE(UNKNOWN));
+    members[C].learner = true;
+    expect("network-partition/warning/ac", "a cannot reach c");
+
+    cut(B, C, CAUSE(UNKNOWN));
+    members[C].name = "";
+    expect("network-partition/warning/bc", "b cannot reach member");
+}
+
 static void test_past_problems_are_no_findings(void **state)
 {
     (void)state;
@@ -817,6 +841,7 @@ int main(void)
         cmocka_unit_test_setup(test_stray_handshakes_and_enough_space_are_healthy, set_up),
         cmocka_unit_test_setup(test_few_large_objects_are_a_flood_but_their_history_is_not, set_up),
         cmocka_unit_test_setup(test_sentences_name_the_right_thing, set_up),
+        cmocka_unit_test_setup(test_a_joining_member_is_no_partition, set_up),
         cmocka_unit_test_setup(test_past_problems_are_no_findings, set_up),
         cmocka_unit_test_setup(test_a_restricted_viewer_sees_the_finding_without_the_bucket, set_up),
         cmocka_unit_test_setup(test_gates, set_up),
