@@ -210,7 +210,7 @@ int range_fill(struct kv_range *range, Etcdserverpb__RangeResponse *response, st
     struct row_reader rows = {0};
     int progress = KV_MORE;
     while (progress == KV_MORE && *budget > 0 && rows.bytes < READ_BYTES) {
-        struct row_fields fields;
+        struct row_fields fields = {0};
         progress = range_next(range, &rows, &fields);
         if (progress == KV_MORE) {
             response->kvs[response->n_kvs++] = range_message(&fields, arena);
