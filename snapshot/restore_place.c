@@ -18,6 +18,8 @@
 
 #define PART ".part"
 #define MARK "wal-dir"
+/* What a member writes into its WAL directory. The last is the file of core/member/history_file.h. */
+#define WAL_FILES "*.wal", "*.wal.broken", "0.tmp", "1.tmp", "history-*"
 
 static int refuse(struct restore_place *p, int error, const char *what, const char *path, const char *why)
 {
@@ -40,22 +42,27 @@ static bool is_dir(const char *path)
     return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
 }
 
+/* A * at the start or the end of the pattern matches one or more characters. */
+static bool matches(const char *name, const char *pattern)
+{
+    const size_t len = strlen(name), fixed = strlen(pattern) - 1;
+    if (pattern[0] == '*') {
+        return len > fixed && strcmp(name + len - fixed, pattern + 1) == 0;
+    }
+    return pattern[fixed] == '*' ? len > fixed && strncmp(name, pattern, fixed) == 0 : strcmp(name, pattern) == 0;
+}
+
 static bool is_one_of(const char *name, const char *const *names)
 {
-    size_t len = strlen(name);
     for (; *names != NULL; names++) {
-        size_t ending = strlen(*names + 1);
-        bool matches =
-            **names == '*' ? len > ending && strcmp(name + len - ending, *names + 1) == 0 : strcmp(name, *names) == 0;
-        if (matches) {
+        if (matches(name, *names)) {
             return true;
         }
     }
     return false;
 }
 
-/* True if the directory is readable and every entry matches one of `names`. A leading * in a name matches any
- * prefix. */
+/* True if the directory is readable and every entry matches one of `names`. */
 static bool holds_only(const char *path, const char *const *names)
 {
     bool only = true;
@@ -299,9 +306,8 @@ static int rename_durably(struct restore_place *p, const char *from, const char 
 
 static bool is_wal_file(const char *name)
 {
-    static const char *const names[] = {"*.wal", "*.wal.broken", "0.tmp", "1.tmp", NULL};
-    static const char history[] = "history-"; /* core/member/history_file.h */
-    return is_one_of(name, names) || strncmp(name, history, sizeof history - 1) == 0;
+    static const char *const names[] = {WAL_FILES, NULL};
+    return is_one_of(name, names);
 }
 
 /* Moves a WAL into another directory. Anything else stays, because the directory may be shared with other programs. */
@@ -352,7 +358,7 @@ static int set_old_data_aside(struct restore_place *p)
 static int place_log(struct restore_place *p)
 {
     if (p->aside != NULL) {
-        static const char *const own[] = {"*.wal", "0.tmp", "1.tmp", "damaged", "lost+found", NULL};
+        static const char *const own[] = {WAL_FILES, "damaged", "lost+found", NULL};
         const int error = move_wal(p, p->wal, p->wal_dir);
         rmdir(p->wal);
         /* A new disk belongs to root. A directory that other programs use keeps its owner. */
