@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -68,7 +69,7 @@ func (h *host) install(source string, bootstrap bool, names ...string) error {
 		if entry.IsDir() {
 			return os.MkdirAll(target, 0o700)
 		}
-		if (entry.Name() == "pending" && !bootstrap) || (names != nil && !strings.Contains(strings.Join(names, " "), entry.Name())) {
+		if (entry.Name() == "pending" && !bootstrap) || (names != nil && !slices.Contains(names, entry.Name())) {
 			return nil
 		}
 		text, err := os.ReadFile(path)
@@ -125,7 +126,7 @@ func (h *host) stop() {
 	h.disable(func() {
 		process := h.Process()
 		h.Stop()
-		if process != nil && !strings.Contains("exit status 0, signal: terminated", process.Gone()) {
+		if process != nil && !slices.Contains([]string{"", "exit status 0", "signal: terminated"}, process.Gone()) {
 			h.exited(process.Gone())
 		}
 	})

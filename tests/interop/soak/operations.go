@@ -47,7 +47,7 @@ func (s *site) replaceHost(r *round) error {
 	if err := errors.Join(h.wipe("data"), h.wipe("etc"), h.install(s.path("prod/members", h.Name), false)); err != nil {
 		return err
 	}
-	renewed := s.path(fmt.Sprint("prod/renewal-", s.renewal), "members", h.Name)
+	renewed := s.path(s.lastRenewal(), "members", h.Name)
 	if _, err := os.Stat(renewed); err == nil {
 		if err := h.install(renewed, false); err != nil {
 			return err
@@ -107,18 +107,23 @@ func (s *site) remove(r *round, h *host) error {
 	return os.RemoveAll(s.path("prod/members", h.Name))
 }
 
+// lastRenewal returns the directory of the newest certificates. Before the first renewal, it does not exist.
+func (s *site) lastRenewal() string {
+	renewals, _ := filepath.Glob(s.path("prod/renewal-*"))
+	last := 0
+	for _, path := range renewals {
+		var number int
+		_, _ = fmt.Sscanf(filepath.Base(path), "renewal-%d", &number)
+		last = max(last, number)
+	}
+	return fmt.Sprint("prod/renewal-", last)
+}
+
 func (s *site) renew(*round) error {
 	if _, err := s.utl("init", "prod", "--renew"); err != nil {
 		return err
 	}
-	renewals, _ := filepath.Glob(s.path("prod/renewal-*"))
-	s.renewal = 0
-	for _, path := range renewals {
-		var number int
-		_, _ = fmt.Sscanf(filepath.Base(path), "renewal-%d", &number)
-		s.renewal = max(s.renewal, number)
-	}
-	directory := fmt.Sprint("prod/renewal-", s.renewal)
+	directory := s.lastRenewal()
 	return errors.Join(s.distribute(directory), s.giveToClients(directory+"/admin"))
 }
 

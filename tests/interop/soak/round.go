@@ -79,8 +79,7 @@ func (r *round) blamed(test func(*host, *cause) bool) bool {
 
 // affects reports whether the member may have missed the last writes before it was stopped.
 func (r *round) affects(h *host) bool {
-	crashed := slices.ContainsFunc(r.faults, func(f *fault) bool { return f.name == "crash" })
-	return crashed || r.blamed(func(other *host, c *cause) bool { return other == h && c != stopped })
+	return slices.Contains(r.faults, crash) || r.blamed(func(other *host, c *cause) bool { return other == h && c != stopped })
 }
 
 func (r *round) explainsExit(h *host, how string) bool {

@@ -30,23 +30,23 @@ type site struct {
 	failures failures
 	counts   counts
 	samples  []sample
+	cancel   context.CancelFunc
 	cleanups []func()
 
 	mu      sync.Mutex
 	hosts   []*host // the members, oldest first
-	renewal int     // the number of the last certificate renewal
 	lineage string  // as the members last reported it
 }
 
 func newSite(ctx context.Context, o *options) *site {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &site{options: o, ctx: ctx, launcher: cluster.NewLauncher(), counts: counts{byName: map[string]int{}}}
-	s.cleanups = append(s.cleanups, cancel)
+	s.cancel = cancel
 	return s
 }
 
 func (s *site) close() {
-	s.cleanups[0]()
+	s.cancel()
 	for _, cleanup := range slices.Backward(s.cleanups) {
 		cleanup()
 	}
