@@ -75,7 +75,7 @@ static bool wants_status(const struct survey_asker *asker, const struct survey_r
     return reply->failure == NULL && (asker->cluster_id == 0 || asker->cluster_id == reply->cluster_id);
 }
 
-void peer_client_ask(const struct config *config, struct arena *arena, const struct survey_asker *asker,
+static void ask_once(const struct config *config, struct arena *arena, const struct survey_asker *asker,
                      struct survey_reply *replies, size_t count, bool patient)
 {
     struct question *questions = arena_alloc(arena, count * sizeof *questions);
@@ -104,6 +104,21 @@ void peer_client_ask(const struct config *config, struct arena *arena, const str
     for (size_t i = 0; i < count; i++) {
         if (wants_status(asker, &replies[i])) {
             read_status(questions++, arena, &replies[i]);
+        }
+    }
+}
+
+/* A silent peer delays the second request by seconds. Meanwhile another peer may have restarted and rejoined under a
+ * new ID, as all do after a restore. Its old member list would then be taken for that of the new history. */
+void peer_client_ask(const struct config *config, struct arena *arena, const struct survey_asker *asker,
+                     struct survey_reply *replies, size_t count, bool patient)
+{
+    ask_once(config, arena, asker, replies, count, patient);
+    for (struct survey_reply *reply = replies; reply < replies + count; reply++) {
+        if (reply->has_status &&
+            survey_find(reply->members, reply->member_count, reply->status.member_id, &(struct url_list){0}) == NULL) {
+            *reply = (struct survey_reply){.url = reply->url};
+            ask_once(config, arena, asker, reply, 1, patient);
         }
     }
 }

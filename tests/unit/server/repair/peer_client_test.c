@@ -15,6 +15,7 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -43,6 +44,7 @@ static struct world {
         char url[32], *urls[1];
         _Atomic enum behavior behavior;
         atomic_int snapshots, replacements;
+        atomic_bool lists_old_ids; /* for one more request, as before a restore */
     } peers[PEERS];
     char own_url[32], *own_urls[1];
     int own_listener; /* reserves the port */
@@ -69,13 +71,16 @@ static void respond(int fd, int status, const char *headers, struct bytes body)
     buffer_free(&out);
 }
 
-static void send_members(int fd, enum behavior behavior)
+static void send_members(struct peer *peer, int fd, enum behavior behavior)
 {
     struct kv_member members[] = {{1, "m1", world.peers[0].urls, 1, world.peers[0].urls, 1, false, 0},
                                   {2, "m2", world.peers[1].urls, 1, world.peers[1].urls, 1, false, 0},
                                   {SELF, "m3", world.own_urls, 1, world.own_urls, 1, false, 0}};
     struct buffer json = {0};
-    if (world.replaced) {
+    if (atomic_exchange(&peer->lists_old_ids, false)) {
+        members[0].id = 11;
+        members[1].id = 12;
+    } else if (world.replaced) {
         members[2] = (struct kv_member){NEW_ID, "", world.own_urls, 1, NULL, 0, true, 0};
     }
     members_json_list(&json, members, 3);
@@ -117,7 +122,7 @@ static void serve(struct peer *peer, int fd)
         return;
     }
     if (strstr(request, "GET /members ") == request) {
-        send_members(fd, behavior);
+        send_members(peer, fd, behavior);
     } else if (strstr(request, "GET /version ") == request) {
         respond(fd, 200, "", bytes_str("{\"etcdcluster\":\"3.7.0\"}"));
     } else if (behavior == ETCD) {
@@ -310,6 +315,18 @@ static int download(const char **reason)
     return error;
 }
 
+/* After a restore, the peer sent its member list, rejoined under a new ID, and then sent its status. */
+static void does_not_mix_the_replies_of_two_members_at_one_url(void **state)
+{
+    (void)state;
+    configure();
+    world.replaced = world.peers[LEADER].lists_old_ids = true;
+    const struct survey *found = survey();
+    assert_int_equal(found->self->id, NEW_ID);
+    assert_true(found->awaited);
+    assert_true(found->quorum);
+}
+
 static void downloads_a_snapshot(void **state)
 {
     (void)state;
@@ -382,6 +399,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(reads_the_members_and_the_status),
         TEST(tells_why_a_peer_cannot_help),
+        TEST(does_not_mix_the_replies_of_two_members_at_one_url),
         TEST(downloads_a_snapshot),
         TEST(keeps_no_bad_file),
         TEST(leaves_a_peer_that_stalls),
