@@ -508,6 +508,10 @@ bool host_can_rejoin(struct member *member)
     struct starting starting = {.member = member, .start = {.host = &host, .settings = host_settings(member)}};
     const bool rejoins = start_would_rejoin(&starting.start, (struct wal_metadata){member->id, member->cluster_id},
                                             core_history(member->core), core_kv(member->core));
+    if (!rejoins && starting.start.facts.surveys > 0 && !starting.start.facts.survey.quorum) {
+        log_warn("no quorum of the cluster responds, so this member cannot tell whether it was added again",
+                 log_str("advice", "after a restore or `kedgectl member replace`, start this member again"));
+    }
     start_free(&starting.start);
     return rejoins;
 }

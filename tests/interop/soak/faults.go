@@ -40,9 +40,10 @@ type fault struct {
 
 var (
 	crash      = &fault{"crash", (*site).crash}
+	partition  = &fault{"partition", (*site).partition}
 	lostDisk   = &fault{"lost-disk", (*site).loseDisk}
 	corruption = &fault{"corruption", (*site).corrupt}
-	faults     = []*fault{crash, {"partition", (*site).partition}, {"slow-disk", (*site).slowDisks},
+	faults     = []*fault{crash, partition, {"slow-disk", (*site).slowDisks},
 		{"full-disk", (*site).fillDisks}, {"no-bucket", (*site).breakBucket}, corruption, lostDisk}
 )
 

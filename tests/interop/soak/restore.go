@@ -67,11 +67,7 @@ func (s *site) restore(r *round) error {
 	if err := s.until("the restored member", patience, func() error { return first.WaitReady(s.ctx, time.Second) }); err != nil {
 		return err
 	}
-	for _, h := range members {
-		r.blame(h, joining)
-		h.start()
-	}
-	if _, err := s.insist("kedgectl", "status", "--wait"); err != nil {
+	if err := s.joinRestored(r, members); err != nil {
 		return err
 	}
 	rows, err := s.readAll(first, bumped)
@@ -79,6 +75,24 @@ func (s *site) restore(r *round) error {
 		return err
 	}
 	return errors.Join(past.CheckRestored(revision, rows), s.clients.start(bumped, rows))
+}
+
+// joinRestored starts the members until the cluster is healthy. One that cannot reach the restored quorum stops, and the runbook
+// says to start it again.
+func (s *site) joinRestored(r *round, members []*host) error {
+	for _, h := range members {
+		r.blame(h, joining)
+		if slices.Contains(r.faults, crash) || slices.Contains(r.faults, partition) {
+			r.blame(h, removed)
+		}
+	}
+	return s.until("the members to join the restored one", patience, func() error {
+		for _, h := range members {
+			h.start()
+		}
+		_, err := s.ctl("status", "--wait", "--wait-timeout=30s")
+		return err
+	})
 }
 
 func (s *site) readAll(h *host, revision int64) (rows []history.Row, err error) {
