@@ -119,7 +119,8 @@ void peer_add_remote(struct peer_transport *t, uint64_t id, const char *urls);
 void peer_send(struct peer_transport *t, const struct raft_message *messages, size_t count);
 
 /* Since when member `id` has been reachable without interruption (loop_now_ms); 0 = it is unreachable. A member is
- * reachable from the first successful stream or POST until the next failure (peer.md). */
+ * reachable from the first successful stream or POST until the next failure (peer.md). Unlike in etcd, it is also
+ * reachable again when data arrives while the message streams are open in both directions. */
 uint64_t peer_active_since_ms(const struct peer_transport *t, uint64_t id);
 /* Why the last attempt to open a member's message stream failed. */
 struct peer_failure {

@@ -109,6 +109,10 @@ static void on_data(struct http1_client *client, struct bytes data)
         return;
     }
     in->peer->counts.received_bytes += data.len;
+    /* A single request can fail while the streams work. No new stream would then end the inactivity. */
+    if (in->kind == STREAM_MESSAGE && in->peer->out[STREAM_MESSAGE].request != NULL) {
+        peer_active(in->peer);
+    }
     while (!in->closed && (result = stream_read(&in->reader, &data, &message)) == 1) {
         result = peer_deliver(in->peer->transport, &message);
         if (result == ERR_MALFORMED) {

@@ -476,6 +476,19 @@ static void test_a_receiver_may_refuse_at_any_time(void **state)
     assert_int_equal(B->aborted, 0);
 }
 
+/* The same holds for a POST that began during a partition, and that times out after the streams are back. */
+static void test_a_peer_with_working_streams_is_active_again_after_a_failed_request(void **state)
+{
+    struct peer_fixture *bed = *state;
+    struct peer_fixture_source s;
+    B->begin_error = ERR_DISK_FULL;
+    peer_fixture_source(&s, 1000);
+    send_snapshot(bed, &s);
+    assert_true(peer_fixture_until(bed, 2000, A->reported_failed == 1));
+    assert_int_equal(peer_counts(A->transport, 2)->disconnects, 1);
+    assert_true(peer_fixture_until(bed, 4000, peer_active_since_ms(A->transport, 2) != 0));
+}
+
 static void test_a_snapshot_that_is_cut_leaves_nothing(void **state)
 {
     struct peer_fixture *bed = *state;
@@ -703,6 +716,7 @@ int main(void)
         connected(test_a_source_that_breaks_is_no_snapshot),
         connected(test_a_source_shorter_than_it_said_is_no_snapshot),
         connected(test_a_receiver_may_refuse_at_any_time),
+        connected(test_a_peer_with_working_streams_is_active_again_after_a_failed_request),
         connected(test_a_snapshot_that_is_cut_leaves_nothing),
         connected(test_a_sender_that_comes_back_during_its_snapshot_has_none_under_way),
         connected(test_snapshots_to_nobody_and_too_many_are_reported),
