@@ -140,12 +140,14 @@ func (s *site) noteLineage() error {
 
 // report is the output of kedgectl status.
 type report struct {
-	Findings []struct {
-		Kind, Sentence string
-		Members        []string
-	}
-	Notes   []string
-	Members []reportedMember
+	Findings []finding
+	Notes    []string
+	Members  []reportedMember
+}
+
+type finding struct {
+	Kind, Sentence string
+	Members        []string
 }
 
 type reportedMember struct{ ID, Name, Role string }

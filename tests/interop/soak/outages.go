@@ -70,6 +70,8 @@ func (s *site) watchOutages(ctx context.Context) {
 	})
 }
 
+func stopsAllWrites(f finding) bool { return f.Kind == "nospace-alarm" || f.Kind == "no-leader" }
+
 // isNamedBy reports whether the status names, for each failing member, what the round did to it. If the round did
 // nothing to it, the status must name what it did to another member. A note or the role of a learner explains a member
 // that is stopping, starting or joining.
@@ -93,7 +95,8 @@ func (r *round) isNamedBy(status *report, failing []*host) bool {
 		return (m.Role == "learner" && c == joining) ||
 			slices.ContainsFunc(status.Notes, func(note string) bool { return mentions(note) && !strings.Contains(note, "24 hours") })
 	}
-	if len(failing) > len(r.members)/2 { // the quorum is lost, whichever cause came last
+	// No member can write, whichever cause came last.
+	if len(failing) > len(r.members)/2 || slices.ContainsFunc(status.Findings, stopsAllWrites) {
 		return r.blamed(names)
 	}
 	return !slices.ContainsFunc(failing, func(h *host) bool {
