@@ -19,7 +19,8 @@ type cause struct {
 }
 
 var (
-	absent  = []string{"member-down", "no-leader", "member-behind"}
+	// A member that starts, stops or records a repair on a hung disk stalls, and is "unreachable" until its streams time out.
+	absent  = []string{"member-down", "member-unreachable", "no-leader", "member-behind"}
 	stopped = &cause{findings: absent}
 	joining = &cause{append([]string{"member-not-started", "not-joined"}, absent...), []string{"exit status 1"}}
 	removed = &cause{absent, []string{"exit status 0"}}
