@@ -90,6 +90,19 @@ def test_a_learner_as_the_only_endpoint():
         check_equal("stopping the only voter", status(learner.endpoint, "--safe-to-stop=m1").status, 1)
 
 
+def test_a_member_that_has_not_joined_does_not_speak_for_the_cluster():
+    with Cluster(1, *QUICK) as cluster:
+        first, learner = cluster.members[0], cluster.start().joining()
+        cluster.change("add", learner.name, "--learner", f"--peer-urls={learner.peer_url}")
+        cluster.members.append(learner)
+        learner.flags.append("--listen-peer-urls=http://127.0.0.1:0")  # the leader cannot send it the members
+        learner.begin()
+        tally.wait_for("the learner's own view", lambda: "not-joined" in status(learner.endpoint, "-w", "json").out)
+        for _ in range(10):
+            result = status(f"{learner.endpoint},{first.endpoint}", "-w", "json")
+            check("not-joined" not in result.out and len(json.loads(result.out)["members"]) == 2, result)
+
+
 def test_a_url_that_leads_to_another_member_hides_no_outage():
     with Cluster(3, *QUICK) as cluster:
         first, second, third = cluster.members

@@ -53,6 +53,43 @@ static char *url_of(struct session *s, const Etcdserverpb__Member *member)
     return arena_printf(&s->call->arena, "%s", endpoints_of_member(s, member, urls) == 0 ? "" : urls[0]);
 }
 
+static size_t count_endpoints(const struct session *s)
+{
+    size_t count = 0;
+    while (s->endpoints[count] != NULL) {
+        count++;
+    }
+    return count;
+}
+
+static bool lists_voter(const Etcdserverpb__MemberListResponse *list)
+{
+    for (size_t i = 0; i < list->n_members; i++) {
+        if (!list->members[i]->islearner) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A member that has not joined yet knows nothing about the cluster, so another endpoint's list replaces its own. */
+static void ask_other_endpoints(struct session *s, Etcdserverpb__MemberListResponse **list)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    const struct endpoint_request question = {{CLUSTER_MEMBER_LIST, true, s->timeout_ms},
+                                              &request.base,
+                                              &etcdserverpb__member_list_response__descriptor,
+                                              .at_once = true};
+    const size_t count = count_endpoints(s);
+    struct endpoint_result *answers = endpoints_ask(s, s->endpoints, count, &question);
+    for (size_t i = 0; i < count; i++) {
+        if (answers[i].error == NULL && !lists_voter(*list)) {
+            *list = (Etcdserverpb__MemberListResponse *)answers[i].response;
+        }
+        arena_join(&s->call->arena, &answers[i].arena);
+    }
+}
+
 static const char *list_members(struct session *s, Kedgepb__Overview *overview)
 {
     struct arena *arena = &s->call->arena;
@@ -60,6 +97,9 @@ static const char *list_members(struct session *s, Kedgepb__Overview *overview)
     const char *error = endpoints_list_members(s, false, &list);
     if (error != NULL) {
         return error;
+    }
+    if (!lists_voter(list)) {
+        ask_other_endpoints(s, &list);
     }
     overview->members = arena_alloc(arena, (list->n_members + 1) * sizeof *overview->members);
     for (; overview->n_members < list->n_members; overview->n_members++) {
@@ -199,10 +239,8 @@ static void ask_members(struct session *s, struct status *status)
     Kedgepb__VitalsRequest request = KEDGEPB__VITALS_REQUEST__INIT;
     const Kedgepb__Overview *overview = &status->overview;
     struct arena *arena = &s->call->arena;
-    size_t given = 0, count = 0;
-    while (s->endpoints[given] != NULL) {
-        given++;
-    }
+    const size_t given = count_endpoints(s);
+    size_t count = 0;
     const char **urls = arena_zalloc(arena, (overview->n_members + given + 1) * sizeof *urls);
     for (size_t i = 0; i < overview->n_members + given; i++) {
         add_url(urls, &count,
