@@ -47,12 +47,13 @@ static bool is_not_started(const struct cluster_view *view, const struct member_
     return member->presence == PRESENCE_DOWN && member->never_started && !member->explained;
 }
 
-/* Until a new member has the leader's data, it knows no other peer and serves no clients. */
+/* Until a new member has the leader's data, it knows no other peer and serves no clients. It refuses the leader's
+ * stream, so that link alternates between reached and refused. */
 static bool is_joining(const struct cluster_view *view, const struct member_view *member)
 {
     const struct member_view *leader = view_member(view, view->leader);
     const Kedgepb__Link *link = leader != NULL ? view_link(leader, member) : NULL;
-    return link != NULL && link->reached &&
+    return link != NULL && (link->reached || link->cause == KEDGEPB__LINK__CAUSE__UNKNOWN_SENDER) &&
            (member->never_started || (member->learner && member->vitals->applied == 0));
 }
 
@@ -96,7 +97,8 @@ static const char *network_advice(const struct cluster_view *view, struct member
                 return view_printf(view, "connections to %s time out: check its host, its process and the network",
                                    name);
             }
-            if (link != NULL && link->cause == KEDGEPB__LINK__CAUSE__UNKNOWN && *link->error != '\0') {
+            if (link != NULL && *link->error != '\0' &&
+                (link->cause == KEDGEPB__LINK__CAUSE__UNKNOWN || link->cause == KEDGEPB__LINK__CAUSE__UNKNOWN_SENDER)) {
                 return view_printf(view, "connections to %s fail (%s): check its log, and what listens on its peer URL",
                                    name, view_escape(view, link->error));
             }

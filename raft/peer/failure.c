@@ -52,7 +52,7 @@ void peer_failure_of_refusal(struct peer_failure *out, int status, const char *b
     } else if (status == 412 && has(body, "to field mismatch")) {
         set(out, PEER_CAUSE_OTHER, "a member with another ID responds at its peer URL");
     } else if (status == 404 && has(body, "sender not found")) {
-        set(out, PEER_CAUSE_OTHER, "it does not know this member yet");
+        set(out, PEER_CAUSE_UNKNOWN_SENDER, "it does not know this member yet");
     } else if (status == 400 && has(body, "HTTPS")) {
         set(out, PEER_CAUSE_PROTOCOL, "its peer URL is http, but it expects TLS");
     } else {

@@ -134,6 +134,7 @@ struct peer_failure {
         PEER_CAUSE_CLUSTER_ID,
         PEER_CAUSE_VERSION,
         PEER_CAUSE_REMOVED,
+        PEER_CAUSE_UNKNOWN_SENDER,
     } cause;
     char text[256]; /* printable; "" if the last attempt succeeded */
 };

@@ -23,6 +23,7 @@ static void explain_link(const struct peers *peers, Kedgepb__Link *link, struct 
         [PEER_CAUSE_CLUSTER_ID] = KEDGEPB__LINK__CAUSE__CLUSTER_ID,
         [PEER_CAUSE_VERSION] = KEDGEPB__LINK__CAUSE__VERSION,
         [PEER_CAUSE_REMOVED] = KEDGEPB__LINK__CAUSE__REMOVED,
+        [PEER_CAUSE_UNKNOWN_SENDER] = KEDGEPB__LINK__CAUSE__UNKNOWN_SENDER,
     };
     const struct peer_failure *failure = peer_last_failure(peers->transport, link->to);
     if (failure != NULL) {

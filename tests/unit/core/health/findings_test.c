@@ -701,6 +701,13 @@ static void test_a_joining_member_is_no_partition(void **state)
     m[C].vitals.uptime_ms = 60000;
     expect("", "c is joining the cluster.");
 
+    isolate(C, CAUSE(UNKNOWN_SENDER)); /* it refuses the leader's stream too, and takes its POSTs */
+    members[C].learner = true;
+    m[C].vitals.applied = 0;
+    m[C].vitals.uptime_ms = 60000;
+    m[C].vitals.leader = m[B].vitals.id;
+    expect("", "c is joining the cluster.");
+
     cut(A, C, CAUSE(UNKNOWN));
     members[C].learner = true;
     expect("network-partition/warning/ac", "a cannot reach c");

@@ -45,6 +45,7 @@ static void test_refusals(void **state)
         {"incompatible version", 412, PEER_CAUSE_VERSION},
         {"Client sent an HTTP request to an HTTPS server.", 400, PEER_CAUSE_PROTOCOL},
         {"to field mismatch", 412, PEER_CAUSE_OTHER},
+        {"error sender not found", 404, PEER_CAUSE_UNKNOWN_SENDER},
         {"", 502, PEER_CAUSE_OTHER},
     };
     (void)state;
