@@ -52,18 +52,25 @@ static bool matches(const char *name, const char *pattern)
     return pattern[fixed] == '*' ? len > fixed && strncmp(name, pattern, fixed) == 0 : strcmp(name, pattern) == 0;
 }
 
-static bool is_one_of(const char *name, const char *const *names)
+static bool equals(const char *name, const char *other)
+{
+    return strcmp(name, other) == 0;
+}
+
+typedef bool name_test(const char *name, const char *listed);
+
+static bool is_one_of(const char *name, name_test *test, const char *const *names)
 {
     for (; *names != NULL; names++) {
-        if (matches(name, *names)) {
+        if (test(name, *names)) {
             return true;
         }
     }
     return false;
 }
 
-/* True if the directory is readable and every entry matches one of `names`. */
-static bool holds_only(const char *path, const char *const *names)
+/* True if the directory is readable and every entry is one of `names`. */
+static bool holds_only(const char *path, name_test *test, const char *const *names)
 {
     bool only = true;
     DIR *stream = opendir(path);
@@ -71,7 +78,7 @@ static bool holds_only(const char *path, const char *const *names)
         return false;
     }
     for (struct dirent *entry; only && (entry = readdir(stream)) != NULL;) {
-        only = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 || is_one_of(entry->d_name, names);
+        only = equals(entry->d_name, ".") || equals(entry->d_name, "..") || is_one_of(entry->d_name, test, names);
     }
     closedir(stream);
     return only;
@@ -115,7 +122,7 @@ static int remove_stage(struct restore_place *p, const char *path, const char *c
     if (access(path, F_OK) != 0) {
         return 0;
     }
-    if (!is_dir(path) || !holds_only(path, names)) {
+    if (!is_dir(path) || !holds_only(path, matches, names)) {
         return refuse(p, ERR_INVALID, "directory", path,
                       "already exists and was not left by an earlier restore: move it elsewhere");
     }
@@ -257,7 +264,7 @@ static bool is_free(const struct restore_place *p)
         part = mem_printf("%s" PART, log);
     }
     const char *const names[] = {SNAPSHOT_RESTORE_STAGE, "lost+found", "damaged", log, part, NULL};
-    bool free_now = access(p->data_dir, F_OK) != 0 || holds_only(p->data_dir, names);
+    bool free_now = access(p->data_dir, F_OK) != 0 || holds_only(p->data_dir, equals, names);
     free(log);
     free(part);
     return free_now;
@@ -307,7 +314,7 @@ static int rename_durably(struct restore_place *p, const char *from, const char 
 static bool is_wal_file(const char *name)
 {
     static const char *const names[] = {WAL_FILES, NULL};
-    return is_one_of(name, names);
+    return is_one_of(name, matches, names);
 }
 
 /* Moves a WAL into another directory. Anything else stays, because the directory may be shared with other programs. */
@@ -362,7 +369,7 @@ static int place_log(struct restore_place *p)
         const int error = move_wal(p, p->wal, p->wal_dir);
         rmdir(p->wal);
         /* A new disk belongs to root. A directory that other programs use keeps its owner. */
-        const bool give = error == 0 && holds_only(p->wal_dir, own);
+        const bool give = error == 0 && holds_only(p->wal_dir, matches, own);
         return !give || owner_copy(p->data_dir, p->wal_dir) == 0 ? error : failed(p, p->wal_dir);
     }
     int error = rename_durably(p, p->wal, p->wal_dir);

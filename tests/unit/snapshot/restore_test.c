@@ -232,6 +232,21 @@ static void test_into_the_root_of_a_new_volume(void **state)
     free(lost);
 }
 
+static void test_the_name_of_the_wal_directory_is_not_a_pattern(void **state)
+{
+    struct bed *bed = *state;
+    struct snapshot_restore_config config = settings(bed);
+    struct snapshot_restore_result result;
+    char *other = mem_printf("%s/wal-of-another-member", bed->dir), *wal = mem_printf("%s/wal*", bed->dir);
+    assert_int_equal(mkdir(bed->dir, 0700), 0);
+    assert_int_equal(mkdir(other, 0700), 0);
+    config.wal_dir = wal;
+    assert_int_not_equal(run(&config, &result), SNAPSHOT_DONE);
+    assert_int_equal(others(bed->dir), 1);
+    free(other);
+    free(wal);
+}
+
 static void test_the_log_may_be_told_to_stand_where_it_does_anyway(void **state)
 {
     struct bed *bed = *state;
@@ -601,6 +616,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_directory_of_a_member_of_two, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_damaged_files_stay_beside_the_restored_member, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_into_the_root_of_a_new_volume, open_bed, close_bed),
+        cmocka_unit_test_setup_teardown(test_the_name_of_the_wal_directory_is_not_a_pattern, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_into_an_empty_directory_with_a_log_elsewhere_and_bumped, open_bed,
                                         close_bed),
         cmocka_unit_test_setup_teardown(test_the_log_may_be_told_to_stand_where_it_does_anyway, open_bed, close_bed),
