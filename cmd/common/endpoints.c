@@ -6,6 +6,15 @@
 #include "base/os/thread.h"
 #include <pthread.h>
 
+size_t endpoints_count(const struct session *s)
+{
+    size_t count = 0;
+    while (s->endpoints[count] != NULL) {
+        count++;
+    }
+    return count;
+}
+
 const char *endpoints_list_members(struct session *s, bool linearizable, Etcdserverpb__MemberListResponse **out)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;

@@ -5,6 +5,8 @@
 
 #include "cmd/common/session.h"
 
+/* The number of the session's endpoints. */
+size_t endpoints_count(const struct session *s);
 /* Returns NULL or an error message. A list that is not linearizable needs no leader. */
 const char *endpoints_list_members(struct session *s, bool linearizable, Etcdserverpb__MemberListResponse **out);
 /* Stores a member's client URLs in `out`, except those that must not get the session's credentials (client_may_use),

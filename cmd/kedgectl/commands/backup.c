@@ -361,7 +361,7 @@ static int print_status(struct printer *p, const struct answer *answers, size_t 
 int verb_backup_status(struct cli_call *call)
 {
     struct session s;
-    size_t count = 0, good = 0;
+    size_t good = 0;
     if (call->arg_count != 0) {
         return cli_fail(CLI_BAD_ARGS, "backup status command accepts no arguments");
     }
@@ -369,9 +369,7 @@ int verb_backup_status(struct cli_call *call)
     if (status != 0) {
         return status;
     }
-    while (s.endpoints[count] != NULL) {
-        count++;
-    }
+    const size_t count = endpoints_count(&s);
     Kedgepb__BackupStatusRequest request = KEDGEPB__BACKUP_STATUS_REQUEST__INIT;
     const struct endpoint_request question = {
         {BACKUP_STATUS, true, s.timeout_ms}, &request.base, &kedgepb__backup_status_response__descriptor, NULL, false};

@@ -213,10 +213,7 @@ static const char *find_leader(struct session *s, struct client **out, uint64_t 
                                               NULL,
                                               false};
     const char *error = NULL;
-    size_t count = 0;
-    while (s->endpoints[count] != NULL) {
-        count++;
-    }
+    const size_t count = endpoints_count(s);
     struct endpoint_result *answers = endpoints_ask(s, s->endpoints, count, &question);
     *out = NULL;
     for (size_t i = 0; i < count && *out == NULL; i++) {

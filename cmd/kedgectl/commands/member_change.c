@@ -171,10 +171,7 @@ member_change_probe(const struct member_change *change, const Etcdserverpb__Memb
                     void (*then)(const struct session *, struct client *, struct endpoint_result *), size_t *count)
 {
     struct session *s = change->session;
-    size_t capacity = 1;
-    for (size_t i = 0; s->endpoints[i] != NULL; i++) {
-        capacity++;
-    }
+    size_t capacity = endpoints_count(s) + 1;
     for (size_t i = 0; i < change->list->n_members; i++) {
         capacity += change->list->members[i]->n_clienturls;
     }

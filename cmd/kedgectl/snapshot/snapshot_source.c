@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/os/thread.h"
+#include "cmd/common/endpoints.h"
 #include <pthread.h>
 
 enum { BEHIND_ENTRIES = 1000 }; /* more than can be committed between two members' responses */
@@ -110,10 +111,7 @@ const char *snapshot_source_choose(struct session *session)
 {
     struct arena *arena = &session->call->arena;
     struct source *chosen = NULL;
-    size_t count = 0;
-    while (session->endpoints[count] != NULL) {
-        count++;
-    }
+    const size_t count = endpoints_count(session);
     if (count < 2) {
         return NULL;
     }

@@ -53,15 +53,6 @@ static char *url_of(struct session *s, const Etcdserverpb__Member *member)
     return arena_printf(&s->call->arena, "%s", endpoints_of_member(s, member, urls) == 0 ? "" : urls[0]);
 }
 
-static size_t count_endpoints(const struct session *s)
-{
-    size_t count = 0;
-    while (s->endpoints[count] != NULL) {
-        count++;
-    }
-    return count;
-}
-
 static bool lists_voter(const Etcdserverpb__MemberListResponse *list)
 {
     for (size_t i = 0; i < list->n_members; i++) {
@@ -80,7 +71,7 @@ static void ask_other_endpoints(struct session *s, Etcdserverpb__MemberListRespo
                                               &request.base,
                                               &etcdserverpb__member_list_response__descriptor,
                                               .at_once = true};
-    const size_t count = count_endpoints(s);
+    const size_t count = endpoints_count(s);
     struct endpoint_result *answers = endpoints_ask(s, s->endpoints, count, &question);
     for (size_t i = 0; i < count; i++) {
         if (answers[i].error == NULL && !lists_voter(*list)) {
@@ -239,7 +230,7 @@ static void ask_members(struct session *s, struct status *status)
     Kedgepb__VitalsRequest request = KEDGEPB__VITALS_REQUEST__INIT;
     const Kedgepb__Overview *overview = &status->overview;
     struct arena *arena = &s->call->arena;
-    const size_t given = count_endpoints(s);
+    const size_t given = endpoints_count(s);
     size_t count = 0;
     const char **urls = arena_zalloc(arena, (overview->n_members + given + 1) * sizeof *urls);
     for (size_t i = 0; i < overview->n_members + given; i++) {
