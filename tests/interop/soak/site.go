@@ -40,9 +40,7 @@ type site struct {
 
 func newSite(ctx context.Context, o *options) *site {
 	ctx, cancel := context.WithCancel(ctx)
-	s := &site{options: o, ctx: ctx, launcher: cluster.NewLauncher(), counts: counts{byName: map[string]int{}}}
-	s.cancel = cancel
-	return s
+	return &site{options: o, ctx: ctx, cancel: cancel, launcher: cluster.NewLauncher(), counts: counts{byName: map[string]int{}}}
 }
 
 func (s *site) close() {

@@ -299,6 +299,18 @@ static void tells_why_a_peer_cannot_help(void **state)
     assert_contains(survey()->failure, "no other member answers");
 }
 
+/* After a restore, the peer sent its member list, rejoined under a new ID, and then sent its status. */
+static void does_not_mix_the_replies_of_two_members_at_one_url(void **state)
+{
+    (void)state;
+    configure();
+    world.replaced = world.peers[LEADER].lists_old_ids = true;
+    const struct survey *found = survey();
+    assert_int_equal(found->self->id, NEW_ID);
+    assert_true(found->awaited);
+    assert_true(found->quorum);
+}
+
 /* --- snapshots ---------------------------------------------------------------------------------------------------- */
 
 /* From the follower. Returns the error; *reason is in the arena. */
@@ -313,18 +325,6 @@ static int download(const char **reason)
     free(text);
     assert_true(error != 0 || (at.index == INDEX && at.term == 7));
     return error;
-}
-
-/* After a restore, the peer sent its member list, rejoined under a new ID, and then sent its status. */
-static void does_not_mix_the_replies_of_two_members_at_one_url(void **state)
-{
-    (void)state;
-    configure();
-    world.replaced = world.peers[LEADER].lists_old_ids = true;
-    const struct survey *found = survey();
-    assert_int_equal(found->self->id, NEW_ID);
-    assert_true(found->awaited);
-    assert_true(found->quorum);
 }
 
 static void downloads_a_snapshot(void **state)
