@@ -95,7 +95,8 @@ void kv_index_cache_stop(struct kv *kv)
 bool kv_index_cache_begin(struct kv *kv)
 {
     struct index_cache_writer *l = &kv->index_cache;
-    if (!between_entries(kv) || kv->compactions.count > 0) {
+    /* If a crash lost a compaction's last deletes, a cache without those changes would hide their records. */
+    if (!between_entries(kv) || !kv_compact_stored(kv)) {
         return false;
     }
     kv_index_cache_stop(kv);
