@@ -51,7 +51,8 @@ int wal_create(const struct wal_config *config, struct wal_metadata metadata, co
 struct wal_contents {
     struct wal_metadata metadata;
     struct raft_hard_state hard_state;
-    /* The newest checkpoint at or below the commit index. The entries start after it. conf is empty for index 0. */
+    /* The newest checkpoint at or below the commit index. The entries start after it. conf is empty for index 0,
+     * and if etcd 3.4 wrote the checkpoint. */
     struct raft_position snapshot;
     struct raft_conf_state conf;
     uint64_t first_index; /* snapshot.index + 1 */

@@ -62,12 +62,11 @@ int wal_decode_state(struct bytes data, struct raft_hard_state *out)
     return 0;
 }
 
-int wal_decode_snapshot(struct bytes data, struct raft_position *at, struct raft_conf_state *conf, bool *has_conf)
+int wal_decode_snapshot(struct bytes data, struct raft_position *at, struct raft_conf_state *conf)
 {
     struct wire_field f;
     *at = (struct raft_position){0};
     *conf = (struct raft_conf_state){0};
-    *has_conf = false;
     if (!consists_of(data, 1U << 1 | 1U << 2, 1U << 3)) {
         return ERR_MALFORMED;
     }
@@ -77,7 +76,6 @@ int wal_decode_snapshot(struct bytes data, struct raft_position *at, struct raft
         } else if (f.tag == WIRE_TAG(2, WIRE_VARINT)) {
             at->term = f.number;
         } else if (f.tag == WIRE_TAG(3, WIRE_BYTES)) {
-            *has_conf = true;
             if (raft_conf_state_decode(f.bytes, conf) != 0) {
                 return ERR_MALFORMED;
             }
@@ -86,7 +84,7 @@ int wal_decode_snapshot(struct bytes data, struct raft_position *at, struct raft
             return ERR_MALFORMED;
         }
     }
-    if ((at->index > 0 && !*has_conf) || at->index > INDEX_MAX || at->term > TERM_MAX) {
+    if (at->index > INDEX_MAX || at->term > TERM_MAX) {
         raft_conf_state_free(conf);
         return ERR_MALFORMED;
     }
@@ -101,7 +99,6 @@ bool wal_record_parses(const struct wal_record *record)
     struct raft_hard_state state;
     struct raft_position at;
     struct raft_conf_state conf;
-    bool has_conf;
     switch (record->type) {
     case WAL_RECORD_METADATA:
         return wal_decode_metadata(record->data, &ids) == 0;
@@ -110,7 +107,7 @@ bool wal_record_parses(const struct wal_record *record)
     case WAL_RECORD_STATE:
         return wal_decode_state(record->data, &state) == 0;
     case WAL_RECORD_SNAPSHOT:
-        if (wal_decode_snapshot(record->data, &at, &conf, &has_conf) != 0) {
+        if (wal_decode_snapshot(record->data, &at, &conf) != 0) {
             return false;
         }
         raft_conf_state_free(&conf);

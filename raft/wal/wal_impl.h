@@ -231,8 +231,8 @@ int wal_repair_clear(struct wal_file *file, uint64_t offset, uint64_t size);    
 int wal_decode_metadata(struct bytes data, struct wal_metadata *out);
 int wal_decode_entry(struct bytes data, struct raft_entry *entry, struct bytes *content);
 int wal_decode_state(struct bytes data, struct raft_hard_state *out);
-/* The caller frees *conf. *has_conf says whether the record has that field. */
-int wal_decode_snapshot(struct bytes data, struct raft_position *at, struct raft_conf_state *conf, bool *has_conf);
+/* The caller frees *conf. It is empty for index 0, and in the records of etcd before 3.5. */
+int wal_decode_snapshot(struct bytes data, struct raft_position *at, struct raft_conf_state *conf);
 /* True if the payload is valid for the record's type. */
 bool wal_record_parses(const struct wal_record *record);
 

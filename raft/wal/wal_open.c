@@ -119,9 +119,8 @@ static int note_checkpoint(struct opening *o, struct checkpoints *c, const struc
     struct raft_position at;
     struct raft_conf_state conf;
     struct raft_hard_state state;
-    bool has_conf;
     if (record->type == WAL_RECORD_SNAPSHOT) {
-        if (wal_decode_snapshot(record->data, &at, &conf, &has_conf) != 0) {
+        if (wal_decode_snapshot(record->data, &at, &conf) != 0) {
             return refuse(o, offset, "a snapshot record can't be parsed");
         }
         raft_conf_state_free(&conf);
@@ -250,8 +249,7 @@ static int take_snapshot(struct opening *o, const struct wal_record *record, uin
 {
     struct raft_position at;
     struct raft_conf_state conf;
-    bool has_conf;
-    if (wal_decode_snapshot(record->data, &at, &conf, &has_conf) != 0) {
+    if (wal_decode_snapshot(record->data, &at, &conf) != 0) {
         return refuse(o, offset, "a snapshot record can't be parsed");
     }
     if (wal_begins_log(o->records, o->head_crc)) {

@@ -157,8 +157,7 @@ static bool take_snapshot(struct salvaging *s, struct bytes data)
 {
     struct raft_position at;
     struct raft_conf_state conf;
-    bool has_conf;
-    if (wal_decode_snapshot(data, &at, &conf, &has_conf) != 0) {
+    if (wal_decode_snapshot(data, &at, &conf) != 0) {
         return false;
     }
     raft_conf_state_free(&conf);

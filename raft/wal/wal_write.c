@@ -119,7 +119,7 @@ void wal_add_state(struct wal *w)
 
 void wal_add_snapshot(struct wal *w, struct raft_position at, const struct raft_conf_state *conf)
 {
-    CHECK(conf != NULL || at.index == 0, "a checkpoint without a membership could not be read back");
+    CHECK(conf != NULL || at.index == 0, "etcd requires the membership in a new checkpoint");
     struct buffer data = {0}, members = {0};
     wire_append_number(&data, 1, at.index);
     wire_append_number(&data, 2, at.term);

@@ -54,7 +54,6 @@ static void others(struct bytes in)
     struct raft_hard_state state;
     struct wal_metadata metadata;
     struct raft_position at;
-    bool has_conf;
     struct buffer out = {0};
     if (raft_conf_state_decode(in, &conf) == 0) {
         raft_conf_state_encode(&out, &conf, true);
@@ -63,7 +62,7 @@ static void others(struct bytes in)
         raft_conf_state_free(&conf);
         raft_conf_state_free(&conf_again);
     }
-    if (wal_decode_snapshot(in, &at, &conf, &has_conf) == 0) {
+    if (wal_decode_snapshot(in, &at, &conf) == 0) {
         raft_conf_state_free(&conf);
     }
     raft_conf_change_decode(in, &change);

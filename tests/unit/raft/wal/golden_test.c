@@ -31,7 +31,6 @@ static void describe(struct buffer *out, uint64_t offset, const struct wal_recor
     struct wal_metadata md;
     struct raft_position at;
     struct raft_conf_state conf;
-    bool has_conf;
     out->len = 0;
     buffer_printf(out, "off=%" PRIu64 " crc=%08" PRIx32 " ", offset, r->crc);
     switch (r->type) {
@@ -53,9 +52,9 @@ static void describe(struct buffer *out, uint64_t offset, const struct wal_recor
         buffer_printf(out, "STATE {term:%" PRIu64 " vote:%" PRIu64 " commit:%" PRIu64 "}", s.term, s.vote, s.commit);
         break;
     default:
-        assert_int_equal(wal_decode_snapshot(r->data, &at, &conf, &has_conf), 0);
+        assert_int_equal(wal_decode_snapshot(r->data, &at, &conf), 0);
         buffer_printf(out, "SNAPSHOT {index:%" PRIu64 " term:%" PRIu64, at.index, at.term);
-        if (has_conf) {
+        if (conf.voters.count > 0) {
             buffer_printf(out, " conf_state:{voters:%" PRIu64 " auto_leave:%s}", conf.voters.ids[0],
                           conf.auto_leave ? "true" : "false");
         }
@@ -127,7 +126,6 @@ static void write_again(const char *name)
         struct bytes body;
         struct raft_position at;
         struct raft_conf_state conf;
-        bool has_conf;
         n++;
         if (record.type == WAL_RECORD_METADATA) {
             buffer_append(&w->metadata, record.data.data, record.data.len);
@@ -142,7 +140,7 @@ static void write_again(const char *name)
             w->state_waits = true;
             wal_add_state(w);
         } else if (record.type == WAL_RECORD_SNAPSHOT) {
-            assert_int_equal(wal_decode_snapshot(record.data, &at, &conf, &has_conf), 0);
+            assert_int_equal(wal_decode_snapshot(record.data, &at, &conf), 0);
             if (at.index > 0 && strstr(name, "restore") == NULL) {
                 wal_add_snapshot(w, at, &conf);
             } else if (at.index > 0) {

@@ -1,5 +1,6 @@
 /* The log as its owner uses it: saves, segments, checkpoints, reads, and a disk that fills up. */
 #include "base/error.h"
+#include "raft/wal/wal_impl.h"
 #include "tests/support/wal_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
@@ -178,6 +179,20 @@ static void test_reading_begins_in_the_segment_of_the_checkpoint(void **state)
     assert_int_equal(wal_first_index(f->w), 5); /* the segment's first, for readers */
     assert_int_equal(wal_term(f->w, 7), 1);
     raft_conf_state_free(&conf);
+}
+
+/* Such a record stays in the WAL for some time after an upgrade from etcd 3.4. */
+static void test_a_checkpoint_without_the_membership_is_valid(void **state)
+{
+    struct wal_fixture *f = *state;
+    wal_fixture_create(f);
+    wal_fixture_fill(f, 1, 2);
+    wal_add_record(f->w, WAL_RECORD_SNAPSHOT, bytes_str("\x08\x02\x10\x01")); /* index 2, term 1 */
+    wal_fixture_fill(f, 3, 4);
+    assert_int_equal(wal_fixture_reopen(f), 0);
+    assert_int_equal(f->c.snapshot.index, 2);
+    assert_int_equal(f->c.conf.voters.count, 0);
+    assert_int_equal(f->c.last_index, 4);
 }
 
 /* etcd#10219 / PR11888: state and checkpoint are one write, so that the commit never is outside of the log. */
@@ -500,6 +515,7 @@ int main(void)
         T(test_a_full_segment_is_followed_by_another),
         T(test_the_next_segment_is_made_ready_and_removed_when_unused),
         T(test_reading_begins_in_the_segment_of_the_checkpoint),
+        T(test_a_checkpoint_without_the_membership_is_valid),
         T(test_a_checkpoint_above_the_commit_is_covered_by_a_state_record),
         T(test_what_a_snapshot_replaced_does_not_come_back),
         T(test_entries_that_an_installed_snapshot_covers_are_not_read),
