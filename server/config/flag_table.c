@@ -274,7 +274,7 @@ const struct flag_info flag_table[] = {
      "database size above which a member that has an index cache starts serving before all pages are verified; every "
      "page is still verified before it is read"},
     {"migrate-disable-auth", FLAG_BOOL, FLAG_OWN, "false", NULL, AT(migrate_disable_auth), OWN,
-     "disable authentication while converting an etcd data directory that has it enabled"},
+     "disable authentication while converting an etcd data directory that has it enabled; remove the flag afterward"},
     {"etcd-readable", FLAG_ENUM, FLAG_OWN, "auto", "auto|always|never", AT(etcd_readable_when), OWN,
      "keep the data directory in a state that etcd can start from at any time: always, never, or auto (only under "
      "RKE2, which requires it)"},

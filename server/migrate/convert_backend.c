@@ -146,7 +146,8 @@ static int disable_auth(struct backend *backend, uint64_t revision, char **reaso
         {BACKEND_PUT, BACKEND_AUTH, bytes_str("authRevision"), bytes_of(next, sizeof next)},
     };
     log_warn("authentication is disabled: any client that can reach this member can read and write all keys",
-             log_uint("auth-revision", revision + 1));
+             log_uint("auth-revision", revision + 1),
+             log_str("advice", "remove --migrate-disable-auth now, or it applies to the next conversion too"));
     return commit(backend, ops, 2, reason);
 }
 

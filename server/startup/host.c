@@ -153,11 +153,13 @@ static int open_backend(struct start *start, bool create, struct kv **kv, char *
 static int convert(struct start *start, char **reason)
 {
     const struct member *member = member_of(start);
+    /* A repair converts kedge's own spare copy, and must not undo an `auth enable` that followed the migration. */
+    const bool repairs = (start->facts.files.marks & REPAIR_MARK_REPLAYED) != 0;
     const struct convert_config settings = {.snap_dir = member->snap_dir,
                                             .db_path = member->db_path,
                                             .backend_path = member->backend_path,
                                             .wal_dir = member->wal_dir,
-                                            .disable_auth = member->config->migrate_disable_auth};
+                                            .disable_auth = member->config->migrate_disable_auth && !repairs};
     return convert_backend(&settings, &start->contents, reason);
 }
 

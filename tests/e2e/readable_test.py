@@ -54,6 +54,14 @@ def rows(member, prefix=b""):
         return [(kv.key, hash(kv.value), kv.mod_revision) for kv in found]
 
 
+def outlive_first_segment(member):
+    first = glob.glob(os.path.join(member.data, "member/wal/*.wal"))[0]
+    for _ in range(7):
+        put(member, "large", 10, 1000000)
+        said(member, "compact", str(rows(member)[-1][2]))
+    wait_for("the end of the first segment", lambda: put(member, "a", 25, 20000) or not os.path.exists(first))
+
+
 def rows_of_a_copy(member, *flags, prefix=b""):
     with Member("--heartbeat-interval=10", "--election-timeout=100", *flags, program=READER, name=member.name) as reader:
         shutil.copytree(member.data, reader.data)
@@ -147,6 +155,19 @@ def test_a_damaged_store_is_made_again(member):
     check_equal("after it", rows(member.start()), wanted)
 
 
+def test_a_repair_does_not_disable_authentication(member):
+    member.flags += [ON, "--migrate-disable-auth"]
+    start(member)
+    outlive_first_segment(member)  # or the repair replays the WAL instead of converting the spare copy
+    said(member, "user", "add", "root:secret")
+    said(member, "auth", "enable")
+    member.stop()
+    os.truncate(snap(member, "tmp.store"), 5000)
+    member.start()
+    check("converted the etcd database" in member.output(1000), "the spare copy was not used")
+    check("user name is empty" in programs.kedgectl("get", "a", endpoints=member.endpoint).errors, "authentication is off")
+
+
 def test_a_damaged_image_does_not_cost_the_store(member):
     member.flags.append(ON)
     start(member)
@@ -164,11 +185,7 @@ def a_follower_that_got_an_image(cluster):
     """The leader's log is cut, so checkpoints do follow the images."""
     late, leader = cluster.followers()[0], cluster.leader()
     late.stop()
-    first = glob.glob(os.path.join(leader.data, "member/wal/*.wal"))[0]
-    for _ in range(7):
-        put(leader, "large", 10, 1000000)
-        said(leader, "compact", str(rows(leader)[-1][2]))
-    wait_for("the end of the first segment", lambda: put(leader, "a", 25, 20000) or not os.path.exists(first))
+    outlive_first_segment(leader)
     os.mkdir(snap(late, "tmp.image"))
     wanted = rows(late.start(), b"large")
     late.stop()
