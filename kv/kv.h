@@ -414,8 +414,7 @@ struct kv_cache_chunk {
 bool kv_index_cache_exists(const struct kv *kv); /* is there a cache that a start could use? */
 /* Has enough changed since the last cache to justify writing a new one? stops: the member is shutting down. */
 bool kv_index_cache_due(const struct kv *kv, bool stops);
-/* Starts a new cache, and abandons an unfinished one. False during an entry or a bulk delete, and until the deletes of
- * a compaction are committed. */
+/* Starts a new cache, and abandons an unfinished one. False during an entry, a bulk delete or a compaction. */
 bool kv_index_cache_begin(struct kv *kv);
 /* Abandons the unfinished cache, if there is one. The previous cache stays valid. */
 void kv_index_cache_stop(struct kv *kv);

@@ -95,8 +95,7 @@ void kv_index_cache_stop(struct kv *kv)
 bool kv_index_cache_begin(struct kv *kv)
 {
     struct index_cache_writer *l = &kv->index_cache;
-    /* If a crash lost a compaction's last deletes, a cache without those changes would hide their records. */
-    if (!between_entries(kv) || !kv_compact_stored(kv)) {
+    if (!between_entries(kv) || kv->compactions.count > 0) {
         return false;
     }
     kv_index_cache_stop(kv);

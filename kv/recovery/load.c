@@ -244,6 +244,19 @@ static bool matches_backend(const struct kv_rows *rows, struct index_digest expe
     return index_digest_same(&left, &expected);
 }
 
+/* The digests do not show whether the cache has already dropped changes whose records the interrupted compaction has
+ * not deleted yet. Nothing would ever delete those records. */
+static bool knows_all_records(const struct kv_rows *rows, struct backend_read *read)
+{
+    const struct interrupted_compaction *begun = &rows->begun;
+    uint64_t known = index_revisions(rows->cache->index);
+    const struct drop *drop;
+    for (size_t i = 0; (drop = compact_deletes_at(&begun->drops, i)) != NULL; i++) {
+        known += revision_compare(drop_revision(drop), begun->from.deleted) > 0;
+    }
+    return known >= backend_count(read, BACKEND_KEY);
+}
+
 bool load_from_cache(struct kv_rows *rows, struct backend_read *read, int64_t finished, uint64_t index)
 {
     struct index_cache *cache = rows->cache;
@@ -252,7 +265,7 @@ bool load_from_cache(struct kv_rows *rows, struct backend_read *read, int64_t fi
     bool known =
         cache != NULL && rows->wrong == NULL && (rows->count > 0 || index_digest_read(read, index, &expected, &drops));
     if (known && index_cache_catch_up(cache, read, finished, &drops, &rows->begun) &&
-        matches_backend(rows, expected, &drops)) {
+        matches_backend(rows, expected, &drops) && (drops.revision == 0 || knows_all_records(rows, read))) {
         return true;
     }
     index_cache_free(cache);

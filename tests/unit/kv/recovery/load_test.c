@@ -439,28 +439,28 @@ static void test_a_compaction_that_was_deleting_goes_on_with_the_index(void **st
     }
 }
 
-/* A cache without the compacted changes would hide the records whose deletes a crash has lost. */
-static void test_no_cache_is_written_before_the_deletes_of_a_compaction_are_committed(void **state)
+/* The cache comes from before a crash that lost the last deletes, or from before a Raft snapshot. The backend's
+ * remaining records of that compaction would never be deleted. */
+static void test_a_cache_that_is_further_in_a_compaction_than_the_backend_is_not_used(void **state)
 {
     (void)state;
-    struct kv_fixture bed;
-    fill_with_leases(&bed);
-    struct buffer cache = leave_index(&bed), next = {0};
-    assert_int_equal(kv_fixture_compact(&bed, kv_revision(bed.kv)), 0);
-    compact_some(&bed, &cache, &next, 9);
-    while (kv_compact_state(bed.kv) != KV_COMPACT_IDLE) {
-        kv_compact_step(bed.kv, 1);
+    for (unsigned deletes = 1; deletes < 200; deletes += 33) {
+        struct kv_fixture bed, ahead;
+        struct buffer unused = {0}, next = {0};
+        fill_with_leases(&bed);
+        fill_with_leases(&ahead);
+        assert_int_equal(kv_fixture_compact(&bed, kv_revision(bed.kv)), 0);
+        assert_int_equal(kv_fixture_compact(&ahead, kv_revision(ahead.kv)), 0);
+        compact_some(&bed, &unused, &next, deletes);
+        compact_some(&ahead, &unused, &next, UINT_MAX);
+        struct buffer cache = leave_index(&ahead);
+        assert_false(opens_the_same_as(&bed, &cache, true));
+        buffer_free(&cache);
+        buffer_free(&unused);
+        buffer_free(&next);
+        kv_fixture_close(&ahead);
+        kv_fixture_close(&bed);
     }
-    const bool begun = kv_index_cache_begin(bed.kv);
-    keep_pieces(bed.kv, &cache, &next, SIZE_MAX, SIZE_MAX);
-    live_on(&bed, &cache);
-    compact_some(&bed, &cache, &next, UINT_MAX);
-    assert_int_equal(rows_in_backend(&bed), kv_stats(bed.kv).revisions);
-    assert_false(begun);
-    assert_true(kv_index_cache_begin(bed.kv));
-    buffer_free(&cache);
-    buffer_free(&next);
-    kv_fixture_close(&bed);
 }
 
 /* The same tables in a file. */
@@ -535,7 +535,7 @@ int main(void)
         cmocka_unit_test(test_another_index_than_the_stores_is_not_used),
         cmocka_unit_test(test_an_index_that_is_left_meanwhile),
         cmocka_unit_test(test_a_compaction_that_was_deleting_goes_on_with_the_index),
-        cmocka_unit_test(test_no_cache_is_written_before_the_deletes_of_a_compaction_are_committed),
+        cmocka_unit_test(test_a_cache_that_is_further_in_a_compaction_than_the_backend_is_not_used),
         cmocka_unit_test(test_without_a_use_for_the_index_a_backend_is_checked_at_once),
         cmocka_unit_test(test_damage_is_found_beside_an_index_too),
     };
