@@ -11,8 +11,7 @@ struct tree_element {
     uint64_t child; /* only in a branch */
 };
 
-/* The open page of a level. A leaf gets at least one element and a branch at least two. After that, an element that
- * does not fit starts the next page. */
+/* The open page of a level. A leaf gets at least one element and a branch at least two, even if they do not fit. */
 struct page_tree_level {
     struct tree_element elements[ELEMENTS];
     unsigned count;
@@ -147,11 +146,25 @@ static void level_add(struct page_tree_level *level, struct tree_element element
     level->data_len += element.key_len + element.value_len;
 }
 
+/* Moves the last child to the next page, because bbolt panics when it rebalances the only child of a branch. */
+static void branch_split(struct page_tree *tree, unsigned number)
+{
+    struct page_tree_level *level = tree->levels[number];
+    const struct tree_element last = level->elements[--level->count];
+    struct buffer key = {0};
+    level->data_len -= last.key_len;
+    level->data.len -= last.key_len;
+    buffer_append(&key, level->data.data + level->data.len, last.key_len);
+    level_close(tree, number);
+    branch_add(tree, number, buffer_bytes(&key), last.child);
+    buffer_free(&key);
+}
+
 static void branch_add(struct page_tree *tree, unsigned number, struct bytes key, uint64_t child)
 {
     struct page_tree_level *level = level_at(tree, number);
-    if (level->count >= 2 && !fits(level, key.len)) {
-        level_close(tree, number);
+    if (level->count >= 3 && !fits(level, key.len)) {
+        branch_split(tree, number);
     }
     buffer_append(&level->data, key.data, key.len);
     level_add(level, (struct tree_element){.key_len = (uint32_t)key.len, .child = child}, key);

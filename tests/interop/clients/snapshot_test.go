@@ -242,6 +242,32 @@ func TestSnapshotMessages(t *testing.T) {
 	}
 }
 
+// TestBboltDeletesFromTheLastLeaf: bbolt panics if it has to rebalance the only child of a branch page. A branch page has
+// room for 123 leaves, and each leaf has two of these records.
+func TestBboltDeletesFromTheLastLeaf(t *testing.T) {
+	s := newEmpty(t, time.Minute)
+	for i := range 250 {
+		if _, err := pb.NewKVClient(s.conn).Put(s.ctx, &pb.PutRequest{Key: []byte("key"), Value: make([]byte, 1500)}); err != nil {
+			t.Fatal(err)
+		}
+		if i < 244 {
+			continue
+		}
+		db, err := bolt.Open(s.save(s.kedgectl, fmt.Sprintf("%d.db", i)), 0o600, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = db.Update(func(tx *bolt.Tx) error {
+			bucket := tx.Bucket([]byte("key"))
+			last, _ := bucket.Cursor().Last()
+			return bucket.Delete(last)
+		})
+		if err = errors.Join(err, db.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // TestEtcdStartsFromASnapshot restores with the official tool, starts the
 // official server on it, compares what both hold, and lets etcd write on.
 func TestEtcdStartsFromASnapshot(t *testing.T) {
