@@ -43,8 +43,8 @@ void defragment_copy(struct defragment *d, const atomic_bool *give_up)
 /* Renames the copy over the database. */
 static int take_over(struct defragment *d)
 {
-    FAILPOINT(defragBeforeRename);
-    int error = backend_lmdb_rename(d->copy, d->config->backend.path);
+    int error = FAILPOINT_FAILS(defragBeforeRename, NULL) ? ERR_DISK_FULL
+                                                          : backend_lmdb_rename(d->copy, d->config->backend.path);
     FAILPOINT(defragAfterRename);
     if (error == 0) {
         struct backend_stats after = backend_stats(d->copy);

@@ -234,7 +234,10 @@ static void *store_thread(void *arg)
             } else if (!defragment(engine, job)) {
                 continue;
             }
-            if (job->error != 0 && job->error != ERR_DISK_FULL) {
+            /* After a failed rename, later commits could go to a file that the next start removes. */
+            const bool may_retry =
+                job->error == ERR_DISK_FULL && (job->kind == CORE_COMMIT || job->kind == CORE_REPACK);
+            if (job->error != 0 && !may_retry) {
                 log_fatal("a database operation failed", log_str("error", error_text(job->error)));
             }
             finish(engine, job);

@@ -133,9 +133,10 @@ def test_a_kill_at_any_moment_leaves_the_store_as_it_was(member):
 def test_a_crash_at_each_step_leaves_the_store_as_it_was(member):
     """etcd#14685: the revision and the hash are those of before, whatever was applied meanwhile."""
     skip_without_failpoints()
-    for step in ("defragBeforeCopy", "defragBeforeRename", "defragAfterRename"):
+    # After a failed rename the member must exit too, because the next start removes the copy as a leftover.
+    for step in ("defragBeforeCopy=panic", "defragBeforeRename=panic", 'defragBeforeRename=return("")', "defragAfterRename=panic"):
         member.stop()
-        member.environment = {"GOFAIL_FAILPOINTS": f"{step}=panic"}
+        member.environment = {"GOFAIL_FAILPOINTS": step}
         member.start()
         fill(member, keys=120)
         ctl(member, "del", "k00000", "k00100")
