@@ -152,6 +152,9 @@ static uint64_t patience_ms(const struct member *m)
         (!member_runs(m) && machine->verdict.result == START_FAILED)) {
         return SETTLE_MAX_MS;
     }
+    if (member_runs(m) && core_disk_full(machine->core)) {
+        return 12000; /* SNAPSHOT_RETRY_MS */
+    }
     if (member_runs(m)) {
         /* With a leader, a member that is not ready may be waiting for a request to time out. */
         return !core_has_leader(machine->core) ? 3000 : core_ready(machine->core) ? 1000 : 8000;
