@@ -306,7 +306,9 @@ func TestTheSameSeedMakesTheSameHistory(t *testing.T) {
 			t.Fatalf("operation %d differs: %s and %s", i, describe(a[i], a[i].request), describe(b[i], b[i].request))
 		}
 	}
-	for _, op := range newGenerator(42, without()).historyWithUsers(3000) {
+	onCluster := newGenerator(42, without())
+	onCluster.members = 3 // a member leaves and returns only in a cluster
+	for _, op := range onCluster.historyWithUsers(3000) {
 		used[op.kind]++
 	}
 	for _, name := range kindOrder {
