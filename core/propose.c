@@ -109,6 +109,11 @@ static uint8_t *put_bytes(uint8_t *at, uint64_t tag, struct bytes value)
     return at + value.len;
 }
 
+static size_t time_field_size(const Etcdserverpb__RequestHeader *header)
+{
+    return header->time == 0 ? 0 : varint_size(HEADER_TIME_TAG) + varint_size((uint64_t)header->time);
+}
+
 /* Encodes the entry from the request's original bytes, followed by the header, which has the higher field number. */
 static struct shared *encode_around(const Etcdserverpb__RequestHeader *header, uint8_t tag, struct bytes request)
 {
@@ -116,7 +121,7 @@ static struct shared *encode_around(const Etcdserverpb__RequestHeader *header, u
     size_t len = 1 + varint_size(header->id);
     len += name.len == 0 ? 0 : 1 + varint_size(name.len) + name.len;
     len += header->auth_revision == 0 ? 0 : 1 + varint_size(header->auth_revision);
-    len += header->time == 0 ? 0 : varint_size(HEADER_TIME_TAG) + varint_size((uint64_t)header->time);
+    len += time_field_size(header);
     struct shared *data =
         shared_new(1 + varint_size(request.len) + request.len + varint_size(HEADER_TAG) + varint_size(len) + len);
     uint8_t *at = put_bytes(data->data, tag, request);
@@ -289,7 +294,8 @@ int propose_internal(struct core *core, struct core_request *request, Etcdserver
     internal->header = &header;
     struct shared *data = encode(internal, request->encoded);
     internal->header = NULL;
-    int error = kind == PROPOSE_ADMITTED ? admit(core, request, internal, data->len) : 0;
+    /* etcd's header has no time, and a request that etcd accepts must not be too large here. */
+    int error = kind == PROPOSE_ADMITTED ? admit(core, request, internal, data->len - time_field_size(&header)) : 0;
     /* A full disk can stop apply, so the requests that free space must still reach the log. */
     if (error == 0 && kind == PROPOSE_ADMITTED && abandoned_holds(core) && !space_is_freed_by(internal) &&
         !request->cleans_up) {

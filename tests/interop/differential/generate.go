@@ -273,7 +273,11 @@ func (g *generator) put() operation {
 		// Around the two limits: the raft request's 1.5 MiB, where a byte
 		// more or less decides, and the message's 2 MiB.
 		request.Key = []byte("big")
-		request.Value = g.bytes(oneOf(g, 1572864-200+g.IntN(250), 2097152-60+g.IntN(100), 1500000, 3000000))
+		size := oneOf(g, 1572864-200+g.IntN(250), 2097152-60+g.IntN(100), 1500000, 3000000)
+		if g.members > 1 && size < 1572864 {
+			size -= 200 // the length of a request ID depends on the member ID, which differs between two clusters
+		}
+		request.Value = g.bytes(size)
 		g.queue = append(g.queue,
 			operation{kind: "range", request: &pb.RangeRequest{Key: []byte("big")}},
 			operation{kind: "put", request: &pb.PutRequest{Key: []byte("big"), Value: []byte("small again"), PrevKv: g.chance(0.5)}})

@@ -310,8 +310,13 @@ static void test_a_request_that_is_too_large_is_refused(void **state)
     struct bed_request put;
     core_fixture_open(&bed);
     core_fixture_ready(&bed);
-    assert_int_equal(core_fixture_put_bytes(&bed, &put, "k", 1600000), ERR_REQUEST_TOO_LARGE);
+    /* etcd's entry has 15 bytes besides the value and the request ID. */
+    const size_t largest = (3 << 19) - 15 - varint_size(core_next_id(bed.core));
+    assert_int_equal(core_fixture_put_bytes(&bed, &put, "k", largest + 1), ERR_REQUEST_TOO_LARGE);
     assert_int_equal(put.ended, 0);
+    assert_int_equal(core_fixture_put_bytes(&bed, &put, "k", largest), 0);
+    core_fixture_run(&bed);
+    assert_int_equal(put.ended, 1);
     core_fixture_close(&bed);
 }
 
