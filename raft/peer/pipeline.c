@@ -55,6 +55,8 @@ static void start_next(struct pipeline_slot *slot)
     slot->body.len = 0;
     raft_message_encode(&slot->body, &item->message);
     peer->counts.sent_bytes += slot->body.len;
+    /* Raft tolerates a duplicate of any other message. A second proposal would be applied a second time. */
+    const bool at_most_once = item->message.type == RAFT_MSG_PROPOSE;
     peer_item_free(&t->pool, item);
     struct buffer headers = {0};
     buffer_append(&headers, t->headers.data, t->headers.len);
@@ -63,6 +65,7 @@ static void start_next(struct pipeline_slot *slot)
                                 .target = "/raft",
                                 .headers = buffer_bytes(&headers),
                                 .body = buffer_bytes(&slot->body),
+                                .at_most_once = at_most_once,
                                 .dial_ms = 1000 + t->config.election_ms,
                                 .idle_ms = PEER_DEADLINE_MS};
     peer_address(peer->transport, peer_url(peer), &request);

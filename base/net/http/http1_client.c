@@ -50,7 +50,8 @@ static void broken(struct http1_client *c, const char *failure)
     if (c->phase == HTTP1_CLIENT_IDLE) {
         return;
     }
-    if (c->reused && !c->answered && c->in.len == 0 && !c->ask.streamed) {
+    const bool repeatable = !c->ask.streamed && !(c->ask.at_most_once && c->request_done);
+    if (c->reused && !c->answered && c->in.len == 0 && repeatable) {
         begin_dial(c);
         return;
     }

@@ -2,7 +2,7 @@
  * body is pulled when the socket is writable, and the response body is delivered as it arrives.
  *
  * The server may close an idle connection at any time. So if a reused connection fails before the first byte of the
- * response, the request is retried once on a new connection, unless its body is streamed.
+ * response, the request is retried once on a new connection, unless its body is streamed or at_most_once is set.
  *
  * Response headers are limited to 32 KiB. The caller must limit the response body.
  *
@@ -29,6 +29,7 @@ struct http1_ask {
     const char *method, *target;
     struct bytes headers; /* extra header lines, each ending in "\r\n" */
     struct bytes body;
+    bool at_most_once;  /* do not retry after the whole request was sent, because the server may have acted on it */
     bool streamed;      /* the body comes from on_room, chunked unless its length is known */
     bool length_known;  /* a streamed body has `length` bytes */
     uint64_t length;    /* of a streamed body, if length_known */

@@ -199,6 +199,24 @@ static void test_a_kept_connection_that_is_closed_meanwhile_costs_nothing(void *
     assert_answered(f, 200, "x");
 }
 
+static void test_a_request_that_the_server_may_have_acted_on_is_not_repeated(void **state)
+{
+    struct fixture *f = *state;
+    start(f);
+    accept_one(f);
+    expect(f, GET);
+    say(f, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
+    assert_answered(f, 200, "");
+    f->ask.at_most_once = true;
+    start(f);
+    expect(f, GET);
+    close(f->fd);
+    f->fd = -1;
+    run(f, 50);
+    assert_int_equal(f->done, 1);
+    assert_string_equal(f->failure, "EOF");
+}
+
 static void test_a_new_connection_that_breaks_is_a_failure(void **state)
 {
     struct fixture *f = *state;
@@ -451,6 +469,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         test(test_a_connection_is_used_again),
         test(test_a_kept_connection_that_is_closed_meanwhile_costs_nothing),
+        test(test_a_request_that_the_server_may_have_acted_on_is_not_repeated),
         test(test_a_new_connection_that_breaks_is_a_failure),
         test(test_bodies_of_every_kind),
         test(test_answers_that_make_no_sense_are_failures),
