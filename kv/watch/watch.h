@@ -55,6 +55,7 @@ struct watch_stream;
 struct watch_config {
     uint64_t cluster_id, member_id;
     size_t max_request_bytes;      /* a response is fragmented at this + 512 KiB; 0 = 1.5 MiB */
+    size_t max_response_bytes;     /* a larger response cancels its watcher; 0 = the 2 GiB of gRPC */
     uint64_t progress_interval_ms; /* --watch-progress-notify-interval; 0 = 10 minutes; plus up to 10 % jitter */
     size_t ring_bytes;             /* limit of the ring of recent events; 0 = 8 MiB */
     size_t stream_credit_bytes;    /* events queued on one stream before its watchers lag; 0 = 1 MiB */

@@ -375,7 +375,7 @@ size_t watch_sweep_step(struct watch_hub *h, size_t budget)
     while (s->work < budget && !h->source_waits) {
         s->work++;
         if (!s->active) {
-            if (list_empty(&h->waiting)) {
+            if (list_empty(&h->waiting) && s->gathered == 0) {
                 break;
             }
             sweep_gather(h);

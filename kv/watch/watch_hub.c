@@ -15,6 +15,7 @@ struct watch_hub *watch_hub_new(const struct watch_config *config, uint64_t now_
     struct watch_hub *h = mem_zalloc(sizeof *h);
     h->config = *config;
     h->config.max_request_bytes = or_default(config->max_request_bytes, MIB * 3 / 2);
+    h->config.max_response_bytes = or_default(config->max_response_bytes, INT32_MAX);
     h->config.progress_interval_ms = or_default(config->progress_interval_ms, 600000);
     h->config.ring_bytes = or_default(config->ring_bytes, 8 * MIB);
     h->config.stream_credit_bytes = or_default(config->stream_credit_bytes, MIB);
@@ -296,7 +297,7 @@ bool watch_busy(const struct watch_hub *h)
     if (h->source_waits || (h->publishing && h->open == NULL)) {
         return false;
     }
-    return h->sweep.active || !list_empty(&h->waiting);
+    return h->sweep.active || h->sweep.gathered > 0 || !list_empty(&h->waiting);
 }
 
 uint64_t watch_deadline(const struct watch_hub *h)

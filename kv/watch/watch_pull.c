@@ -208,6 +208,18 @@ static void check_order(const struct response *r, int64_t first)
           (long long)w->id, (long long)first, (long long)s->told);
 }
 
+/* No client could receive the response. It would get the same one again if it only lost its stream. */
+static void cancel_too_large(struct watch_out *out, const struct response *r)
+{
+    static const char reason[] = "the events of one revision exceed the largest gRPC message; set fragment";
+    const struct watch_control control = {
+        .watch_id = r->watcher->id, .header_rev = r->item->rev, .canceled = true, .reason = reason};
+    uint8_t message[WATCH_CONTROL_BYTES + sizeof reason];
+    put_copy(out, message, watch_encode_control(r->stream->hub, &control, message));
+    out->messages++;
+    watcher_end(r->watcher);
+}
+
 static void put_response(struct watch_out *out, const struct response *r)
 {
     struct watcher *w = r->watcher;
@@ -233,6 +245,10 @@ static void put_response(struct watch_out *out, const struct response *r)
         put_fragments(out, r, count, limit);
         return;
     }
+    if (head_len(r) + len > r->stream->hub->config.max_response_bytes) {
+        cancel_too_large(out, r);
+        return;
+    }
     put_head(out, r, len, false);
     at = (struct place){0};
     put_events(out, r, &at, count);
@@ -240,10 +256,15 @@ static void put_response(struct watch_out *out, const struct response *r)
 
 /* --- items -------------------------------------------------------------------------------------------------------- */
 
+static bool held_by_sweep(const struct watch_hub *h, const struct watch_item *item)
+{
+    return item->catch_up && watch_item_last(item) == h->sweep.ring;
+}
+
 static bool may_go(const struct watch_hub *h, const struct watch_item *item)
 {
     const struct watch_batch *last = watch_item_last(item);
-    return last == NULL || (last->sealed && !(item->catch_up && last == h->sweep.ring));
+    return last == NULL || (last->sealed && !held_by_sweep(h, item));
 }
 
 /* False if `out` is full. The next call continues with the next watcher. */
@@ -340,6 +361,9 @@ bool watch_pull(struct watch_stream *s, struct watch_out *out, size_t max_bytes)
             pull_compacted(s, item, out);
         } else if (item->group->state != WATCH_DEAD) {
             if (!may_go(s->hub, item)) {
+                if (held_by_sweep(s->hub, item)) {
+                    watch_touch(s, WATCH_BY_SWEEP); /* the sweep may be for other streams only */
+                }
                 break;
             }
             if (!pull_events(s, item, out, max_bytes)) {

@@ -555,6 +555,88 @@ static void test_closed_streams_free_everything_in_slices(void **state)
     watch_fixture_free(&store);
 }
 
+static void publish_many(struct watch_fixture *store, int64_t count)
+{
+    watch_publish_begin(store->hub, store->current + 1);
+    for (int64_t i = 0; i < count; i++) {
+        watch_fixture_change(store, i, bytes_str("a"), false, bytes_str("1"));
+    }
+    watch_publish_end(store->hub);
+    store->current++;
+}
+
+static void run_dry(struct watch_hub *h)
+{
+    while (watch_step(h, 0, 1000)) {
+    }
+}
+
+static void test_a_stream_that_waits_for_the_sweep_of_another_is_woken(void **state)
+{
+    (void)state;
+    struct watch_fixture store = {0};
+    struct watch_out out = {0};
+    int ready = 0, other_ready = 0;
+    struct watch_hub *h = watch_fixture_hub(&store, (struct watch_config){0});
+    struct watch_stream *s = watch_stream_open(h, &ready, 0), *other = watch_stream_open(h, &other_ready, 0);
+    create(other, "a", "", 0); /* the ring keeps events only while there is a watcher */
+    publish_many(&store, 2000);
+    run_dry(h);
+    create(s, "a", "", 2);
+    run_dry(h);
+    create(other, "a", "", 2);
+    assert_true(watch_step(h, 0, 100));
+    assert_false(watch_pull(s, &out, SIZE_MAX));
+    assert_int_equal(out.messages, 1); /* only the response to the creation */
+    ready = 0;
+    run_dry(h);
+    assert_int_equal(ready, 1);
+    watch_out_free(&out);
+    watch_hub_free(h);
+    watch_fixture_free(&store);
+}
+
+static void test_a_sweep_starts_although_the_last_waiting_watcher_is_canceled(void **state)
+{
+    (void)state;
+    for (size_t budget = 1; budget < 10; budget++) {
+        struct watch_fixture store = {0};
+        int ready = 0;
+        struct watch_hub *h = watch_fixture_hub(&store, (struct watch_config){0});
+        struct watch_stream *s = watch_stream_open(h, &ready, 0), *other = watch_stream_open(h, &ready, 0);
+        watch_fixture_put(&store, "a", "1");
+        create(s, "a", "", 2);
+        create(other, "b", "", 2);
+        watch_step(h, 0, budget);
+        watch_cancel(other, 0);
+        expect(h, s, "#0 rev=2 created\n#0 rev=2 PUT a@2=1\n");
+        watch_hub_free(h);
+        watch_fixture_free(&store);
+    }
+}
+
+static void test_a_response_that_is_too_large_cancels_its_watcher(void **state)
+{
+    (void)state;
+    struct watch_fixture store = {0};
+    int ready = 0;
+    struct watch_hub *h = watch_fixture_hub(&store, (struct watch_config){.max_response_bytes = 1000});
+    struct watch_stream *s = watch_stream_open(h, &ready, 0);
+    create(s, "a", "", 0);
+    create(s, "a", "", 0);
+    create(s, "b", "", 0);
+    expect(h, s, "#0 rev=1 created\n#1 rev=1 created\n#2 rev=1 created\n");
+    publish_many(&store, 200);
+    watch_fixture_put(&store, "a", "2");
+    watch_fixture_put(&store, "b", "2");
+    expect(h, s,
+           "#0 rev=2 canceled (the events of one revision exceed the largest gRPC message; set fragment)\n"
+           "#1 rev=2 canceled (the events of one revision exceed the largest gRPC message; set fragment)\n"
+           "#2 rev=4 PUT b@4=2\n");
+    watch_hub_free(h);
+    watch_fixture_free(&store);
+}
+
 static void test_a_watcher_created_while_a_revision_is_published_sees_it(void **state)
 {
     (void)state;
@@ -597,6 +679,9 @@ int main(void)
         cmocka_unit_test(test_a_watcher_of_the_future_is_not_cancelled_with_its_lagging_neighbour),
         cmocka_unit_test(test_memory_of_stalled_streams_is_bounded_together),
         cmocka_unit_test(test_closed_streams_free_everything_in_slices),
+        cmocka_unit_test(test_a_stream_that_waits_for_the_sweep_of_another_is_woken),
+        cmocka_unit_test(test_a_sweep_starts_although_the_last_waiting_watcher_is_canceled),
+        cmocka_unit_test(test_a_response_that_is_too_large_cancels_its_watcher),
         cmocka_unit_test(test_a_watcher_created_while_a_revision_is_published_sees_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
