@@ -25,7 +25,8 @@ const struct cli_flag commands_defrag_flags[] = {
 struct copy {
     struct backend *to;
     enum backend_table table;
-    struct backend_op ops[BATCH_OPS]; /* point into the read transaction, which outlives the batch */
+    struct backend_op ops[BATCH_OPS];
+    struct arena arena; /* their keys and values */
     size_t count, bytes;
     int error;
 };
@@ -35,13 +36,15 @@ static int commit(struct copy *c)
     const struct backend_batch batch = {.ops = c->ops, .count = c->count, .bytes = c->bytes};
     int error = c->count == 0 ? 0 : backend_commit(c->to, &batch);
     c->count = c->bytes = 0;
+    arena_reset(&c->arena);
     return error;
 }
 
 static bool copy_row(void *arg, struct bytes key, struct bytes value)
 {
     struct copy *c = arg;
-    c->ops[c->count++] = (struct backend_op){BACKEND_PUT, (uint8_t)c->table, key, value};
+    c->ops[c->count++] =
+        (struct backend_op){BACKEND_PUT, (uint8_t)c->table, arena_copy(&c->arena, key), arena_copy(&c->arena, value)};
     c->bytes += key.len + value.len;
     if (c->count == BATCH_OPS || c->bytes >= BATCH_BYTES) {
         c->error = commit(c);
@@ -69,6 +72,7 @@ static int copy_all(struct backend *from, struct backend *to)
         error = error != 0 ? error : commit(c);
         backend_read_end(read);
     }
+    arena_free(&c->arena);
     free(c);
     return error;
 }

@@ -110,6 +110,8 @@ def check_stopped_member(member, folder):
     store = os.path.join(member.data, "member/snap/db")
     expect("a db in use", "in use by another process" in kedgeutl("snapshot", "restore", store, f"--data-dir={folder}/x")[2])
     expect("defrag in use", kedgeutl("--timeout=200ms", "defrag", f"--data-dir={member.data}")[0] == 2)
+    for letter in "ab":
+        said(member, "role", "add", letter * 600)  # the backend stores a name that exceeds LMDB's keys in another way
     member.stop()
     before, hash_before = status(store), good("hashkv", kedgeutl("hashkv", store))
     good("defrag", kedgeutl("defrag", f"--data-dir={member.data}"))
