@@ -41,7 +41,7 @@ static int fail(struct export *e, const char *path, char *reason)
 
 /* --- reading the source ------------------------------------------------------------------------------------------- */
 
-/* Refuses a member that has lost entries: etcd ignores repair marks, and would let it vote. */
+/* Refuses a member whose data is known to be wrong: etcd ignores repair marks, and would let it vote and serve. */
 static int check_marks(struct export *e)
 {
     const struct repair_log log = {.fs = wal_fs_posix(), .data_dir = e->call->args[0]};
@@ -50,15 +50,24 @@ static int check_marks(struct export *e)
     if (error != 0) {
         return cli_fail(CLI_ERROR, "cannot read %s/member: %s", log.data_dir, error_text(error));
     }
-    if ((marks & REPAIR_MARK_LOST) == 0) {
-        return CLI_OK;
+    static const struct {
+        enum repair_mark mark;
+        const char *meaning;
+    } refusals[] = {
+        {REPAIR_MARK_LOST, "has lost entries that it had acknowledged, so it must never vote under its ID again"},
+        {REPAIR_MARK_DIVERGED, "has writes that its peers lack"},
+        {REPAIR_MARK_HASH, "has a database that differs from the majority's"},
+    };
+    for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++) {
+        if ((marks & refusals[i].mark) != 0) {
+            return cli_fail(CLI_ERROR,
+                            "this member %s (%s/member/%s). Run `kedgectl member replace NAME` against another member, "
+                            "and start etcd with an empty data directory. If no other member is left, make a new "
+                            "cluster from this directory with `kedgeutl snapshot restore`, and export that",
+                            refusals[i].meaning, log.data_dir, repair_mark_name(refusals[i].mark));
+        }
     }
-    return cli_fail(CLI_ERROR,
-                    "this member has lost entries that it had acknowledged, so it must never vote under its ID again "
-                    "(%s/member/%s). Run `kedgectl member replace NAME` against another member, and start etcd with an "
-                    "empty data directory. If no other member is left, make a new cluster from this directory with "
-                    "`kedgeutl snapshot restore`, and export that",
-                    log.data_dir, repair_mark_name(REPAIR_MARK_LOST));
+    return CLI_OK;
 }
 
 /* Opening verifies the whole database. Waits up to --timeout if a running member holds its lock. */

@@ -96,11 +96,12 @@ def test_the_wal_of_another_history_is_refused(member: Member) -> None:
     refused("need backups", member.data, "--at=2026-11-23T03:14:05Z")
 
 
-def test_a_member_that_lost_entries_is_not_exported(member: Member) -> None:
-    data = copy(member, "lost")
-    Path(data, "member/repair-lost").touch()
-    result = kedgeutl("export", data, f"{data}.etcd")
-    check(result.status == 1 and "kedgectl member replace" in result.errors and not Path(f"{data}.etcd").exists(), result)
+def test_a_member_whose_data_is_known_to_be_wrong_is_not_exported(member: Member) -> None:
+    for mark in ("lost", "diverged", "hash"):
+        data = copy(member, mark)
+        Path(data, f"member/repair-{mark}").touch()
+        result = kedgeutl("export", data, f"{data}.etcd")
+        check(result.status == 1 and "kedgectl member replace" in result.errors and not Path(f"{data}.etcd").exists(), result)
 
 
 def test_the_advice_for_a_corrupt_end_keeps_the_intact_writes(member: Member) -> None:

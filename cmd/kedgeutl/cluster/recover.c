@@ -5,6 +5,7 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/destination.h"
 #include "cmd/kedgeutl/scratch.h"
+#include "core/member/repair_log.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -132,6 +133,13 @@ static const char *compare_backups(struct comparison *c)
                    : arena_printf(arena, "%s, in lineage %" PRIx64, end, plan.lineage->about.id);
 }
 
+static bool differed_from_majority(const struct site *site)
+{
+    const struct repair_log log = {.fs = wal_fs_posix(), .data_dir = site->config.data_dir};
+    unsigned marks = 0;
+    return repair_marks_read(&log, &marks) == 0 && (marks & REPAIR_MARK_HASH) != 0;
+}
+
 /* Returns NULL, or what the operator should do instead of recovering here. */
 static const char *better_choice(const struct comparison *c)
 {
@@ -156,6 +164,10 @@ static const char *better_choice(const struct comparison *c)
             "the backups show that the cluster was restored or recovered without this member (lineage %" PRIx64
             "). Start this member to join that cluster, or run `kedgeutl restore`",
             successor->about.id);
+    }
+    if (differed_from_majority(c->site)) {
+        return "this member's database differed from the majority's, and was not repaired. Run this command on another "
+               "survivor, or run `kedgeutl restore`";
     }
     if (comparable && c->backups_end.index > best.index) {
         return "the backups have more data than any member that responds. Stop the members, and run `kedgeutl restore`";
