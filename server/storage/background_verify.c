@@ -9,11 +9,14 @@
 #include "server/storage/index_cache_file.h"
 
 /* Without the index cache, the next start verifies everything first. */
-static __attribute__((noreturn)) void refuse(const struct background_verify *check, const char *reason)
+static __attribute__((noreturn)) void refuse(const struct background_verify *check, const char *reason, bool corrupt)
 {
     index_cache_file_remove(check->snap_dir);
-    repair_restart(REPAIR_DATABASE, reason);
-    refuse_start("failed to open the database", check->path, reason, check->advice);
+    if (corrupt) {
+        repair_restart(REPAIR_DATABASE, reason);
+    }
+    refuse_start("failed to open the database", check->path, reason,
+                 corrupt ? check->advice : "start the member again");
 }
 
 bool background_verify_run(struct background_verify *check, struct backend *backend, const atomic_bool *give_up)
@@ -26,7 +29,7 @@ bool background_verify_run(struct background_verify *check, struct backend *back
     int error = backend_lmdb_check(backend, kv_rows_reader(check->rows), give_up, &reason);
     const char *wrong = error == 0 ? kv_rows_wrong(check->rows) : reason != NULL ? reason : error_text(error);
     if (wrong != NULL && error != ERR_STOPPED) {
-        refuse(check, wrong);
+        refuse(check, wrong, error != ERR_IO); /* a lack of address space, for one, is no reason for a repair */
     }
     kv_rows_free(check->rows);
     check->rows = NULL;
