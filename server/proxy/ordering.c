@@ -1,7 +1,7 @@
 /* Detects serializable reads that return an older revision than an earlier read. */
 #include "server/proxy/ordering.h"
 #include "base/pb/pb.h"
-#include "kv/rpc.pb-c.h"
+#include "kv/kv.h"
 
 /* Every response has its header in field 1, so it can be parsed as a LeaseRevokeResponse, which has nothing else. */
 static int64_t revision_of(struct bytes answer)
@@ -42,6 +42,9 @@ static bool was_serializable(ProtobufCMessage *request)
         return false;
     }
     Etcdserverpb__TxnRequest *txn = (Etcdserverpb__TxnRequest *)request;
+    if (!kv_txn_read_only(txn)) {
+        return false; /* it goes through Raft, and a repetition would write twice */
+    }
     bool first = ops_were_serializable(txn->success, txn->n_success);
     return ops_were_serializable(txn->failure, txn->n_failure) || first;
 }

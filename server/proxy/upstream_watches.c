@@ -105,7 +105,10 @@ void upstream_begin(struct watcher *w, const Etcdserverpb__WatchCreateRequest *c
 
 static void free_trunk(struct loop_later *later)
 {
-    free(container_of(later, struct upstream, freeing));
+    struct upstream *t = container_of(later, struct upstream, freeing);
+    arena_free(&t->received);
+    free(t->fragments);
+    free(t);
 }
 
 /* The struct is freed at the end of the event loop iteration, so callers may still use it. */
@@ -153,8 +156,7 @@ static struct upstream *by_itself(struct watcher *w)
 /* Whether t will deliver every event that the watchers of `other` still need. */
 static bool covers(const struct upstream *t, const struct upstream *other)
 {
-    return t != other && t->begun && !t->inside && !t->held && t->next <= other->next &&
-           (t->prev_kv || !other->prev_kv);
+    return t != other && t->begun && !t->held && t->next <= other->next && (t->prev_kv || !other->prev_kv);
 }
 
 static void join(struct upstream *t)
@@ -195,7 +197,7 @@ void upstream_ask_progress(struct upstream *t)
 
 void upstream_resume(struct upstream *t)
 {
-    if (t->held) {
+    if (t->held && !t->closing) {
         t->held = false;
         if (t->far != NULL) {
             client_hold(t->far, false);
@@ -300,34 +302,46 @@ static void tell_events(struct watcher *w, const Etcdserverpb__WatchResponse *an
     }
 }
 
-static void pass_on(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
+/* Each watcher gets all fragments at once. A client drops whatever arrives between two of them. */
+static void pass_on(struct upstream *t)
 {
-    struct shared *encoded[2] = {NULL, NULL};
-    int64_t next = answer->events[answer->n_events - 1]->kv->mod_revision + 1;
+    const Etcdserverpb__WatchResponse *last = t->fragments[t->fragment_count - 1];
+    struct shared **encoded = arena_zalloc(&t->received, 2 * t->fragment_count * sizeof *encoded);
+    int64_t next = last->events[last->n_events - 1]->kv->mod_revision + 1;
     t->all->shared += t->count - 1;
     list_each(node, &t->watchers)
     {
         struct watcher *w = container_of(node, struct watcher, among);
-        if (t->count > 1 && !t->inside && !call_writable(w->viewer->call)) {
+        if (t->count > 1 && !call_writable(w->viewer->call)) {
             struct upstream *own = by_itself(w);
             own->held = true;
             ask_member(own);
             continue;
         }
-        tell_events(w, answer, encoded);
-        if (!answer->fragment && w->next < next) {
-            w->next = next;
+        for (size_t i = 0; i < t->fragment_count; i++) {
+            tell_events(w, t->fragments[i], encoded + 2 * i);
         }
+        w->next = w->next > next ? w->next : next;
     }
-    shared_unref(encoded[0]);
-    shared_unref(encoded[1]);
-    t->inside = answer->fragment;
-    t->next = t->inside || t->next > next ? t->next : next;
+    for (size_t i = 0; i < 2 * t->fragment_count; i++) {
+        shared_unref(encoded[i]);
+    }
+    t->fragment_count = 0;
+    t->next = t->next > next ? t->next : next;
     if (t->count == 1 && !call_writable(first_of(t)->viewer->call)) {
         t->held = true;
         client_hold(t->far, true);
-    } else if (!t->inside) {
+    } else {
         join(t);
+    }
+}
+
+static void take_events(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
+{
+    t->fragments = mem_realloc(t->fragments, (t->fragment_count + 1) * sizeof *t->fragments);
+    t->fragments[t->fragment_count++] = answer;
+    if (!answer->fragment) {
+        pass_on(t);
     }
 }
 
@@ -344,9 +358,8 @@ static bool events_have_keys(const Etcdserverpb__WatchResponse *answer)
 static void on_message(struct client_call *far, struct bytes message)
 {
     struct upstream *t = client_call_state(far);
-    struct arena arena = {0};
-    Etcdserverpb__WatchResponse *answer =
-        (Etcdserverpb__WatchResponse *)pb_unpack(&etcdserverpb__watch_response__descriptor, message, &arena, NULL);
+    Etcdserverpb__WatchResponse *answer = (Etcdserverpb__WatchResponse *)pb_unpack(
+        &etcdserverpb__watch_response__descriptor, message, &t->received, NULL);
     if (answer != NULL && answer->header != NULL && events_have_keys(answer)) {
         t->header = *answer->header;
         t->header.base.n_unknown_fields = 0; /* the unknown fields are freed with the message */
@@ -360,10 +373,12 @@ static void on_message(struct client_call *far, struct bytes message)
         } else if (answer->n_events == 0) {
             progressed(t, answer);
         } else {
-            pass_on(t, answer);
+            take_events(t, answer);
         }
     }
-    arena_free(&arena);
+    if (t->fragment_count == 0) {
+        arena_free(&t->received);
+    }
 }
 
 /* If the member was lost, its watchers move to another member. Any other error goes to their clients. "No leader" has

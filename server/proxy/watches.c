@@ -190,16 +190,24 @@ static void on_message(struct call *call, const ProtobufCMessage *message)
 
 /* --- streams ------------------------------------------------------------------------------------------------------ */
 
+/* A resumed upstream watch delivers its backlog at once, which can end the stream and free its watchers. */
 static void on_writable(struct call *call)
 {
     struct viewer *viewer = call->state;
+    struct upstream **held = NULL;
+    size_t count = 0;
     list_each(node, &viewer->watchers)
     {
         const struct watcher *w = container_of(node, struct watcher, mine);
-        if (w->upstream != NULL) {
-            upstream_resume(w->upstream);
+        if (w->upstream != NULL && w->upstream->held) {
+            held = mem_realloc(held, (count + 1) * sizeof(struct upstream *));
+            held[count++] = w->upstream;
         }
     }
+    for (size_t i = 0; i < count; i++) {
+        upstream_resume(held[i]);
+    }
+    free(held);
 }
 
 static void free_watchers(struct viewer *viewer)

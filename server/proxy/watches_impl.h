@@ -25,12 +25,14 @@ struct upstream {
     struct client_call *far; /* the stream to the member; NULL if not open */
     struct loop_timer timer; /* delays the create request */
     struct loop_later freeing;
-    Etcdserverpb__ResponseHeader header; /* the last header received */
-    int64_t next;                        /* all events before this revision have been delivered */
+    Etcdserverpb__ResponseHeader header;           /* the last header received */
+    int64_t next;                                  /* all events before this revision have been delivered */
+    struct arena received;                         /* the response that is being handled, with its earlier fragments */
+    const Etcdserverpb__WatchResponse **fragments; /* heap */
+    size_t fragment_count;
     bool prev_kv;
-    bool begun;  /* the member has created the watch */
-    bool inside; /* more fragments of the last message follow */
-    bool held;   /* paused: its only client's buffer is full */
+    bool begun; /* the member has created the watch */
+    bool held;  /* paused: its only client's buffer is full */
     bool closing;
 };
 

@@ -92,6 +92,18 @@ def test_reads_never_go_back(*flags):
             check_equal("what the one behind said", {one.result().header.revision for one in late}, {newest})
 
 
+def test_ordering_never_repeats_a_write():
+    with Cluster().start() as cluster:
+        endpoints = ",".join(member.endpoint for member in cluster.members)
+        with Proxy(programs.KEDGE, f"--endpoints={endpoints}", "--experimental-serializable-ordering") as proxy, Stubs(proxy) as stubs:
+            read = pb.RangeRequest(key=b"n", serializable=True)
+            txn = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"n")), pb.RequestOp(request_range=read)])
+            for _ in range(10):
+                for one in [stubs.kv.Txn.future(txn, timeout=30) for _ in range(50)]:
+                    one.result()
+            check_equal("writes", stubs.kv.Range(pb.RangeRequest(key=b"n"), timeout=10).kvs[0].version, 500)
+
+
 def test_the_members_are_followed():
     """The proxy was told of one, which is lost."""
     with Cluster().start() as cluster:
@@ -111,5 +123,6 @@ with Member().start() as the_member:
         tally.scenario(test_calls_in_the_log, server, the_member, name=f"calls in the log of {name}")
         tally.scenario(test_what_does_not_fit_is_refused, server, name=f"what does not fit is refused by {name}")
 tally.scenario(test_reads_never_go_back, "--experimental-serializable-ordering")
+tally.scenario(test_ordering_never_repeats_a_write)
 tally.scenario(test_the_members_are_followed)
 tally.end()

@@ -146,6 +146,21 @@ def test_a_client_is_told_the_same(member, proxy):
         companion.close()
 
 
+def test_the_fragments_of_a_response_stay_together(member, proxy):
+    """Go's client drops a response of another watch that arrives between two fragments."""
+    for i in range(5):
+        said(member, "put", f"f{i}", stdin="x" * 1000000)
+    request = {"key": b"f", "range_end": b"g", "prev_kv": True, "fragment": True}
+    watching = Watching(proxy, dict(request, watch_id=1), dict(request, watch_id=2)).created(2)
+    try:
+        said(member, "del", "f", "--prefix")
+        wait_for("the events", lambda: len(watching.events(1)) == len(watching.events(2)) == 5, 20)
+        order = [answer.watch_id for answer in watching.answers if answer.events]
+        check(order in ([1, 1, 1, 2, 2, 2], [2, 2, 2, 1, 1, 1]), order)
+    finally:
+        watching.close()
+
+
 def test_who_is_slow_holds_up_nobody(member, proxy):
     """One reads nothing while far more comes than stands between it and the member."""
     quick, slow = Watching(proxy, {"key": b"w"}).created(), Stubs(proxy)
@@ -224,7 +239,8 @@ def test_a_token_that_is_forgotten():
 
 with Member().start() as the_member:
     with Proxy(KEDGE, f"--endpoints={the_member.endpoint}") as the_proxy:
-        for test in (test_equal_watches_share_one, test_a_client_is_told_the_same, test_who_is_slow_holds_up_nobody):
+        for test in (test_equal_watches_share_one, test_a_client_is_told_the_same, test_the_fragments_of_a_response_stay_together,
+                     test_who_is_slow_holds_up_nobody):
             tally.scenario(test, the_member, the_proxy, state=the_proxy.output)
 tally.scenario(test_members_are_lost)
 tally.scenario(test_a_token_that_is_forgotten)
