@@ -523,6 +523,7 @@ int kv_permit_range(struct kv *kv, const struct auth_who *who, const Etcdserverp
 static int authorize_read(struct kv *kv, struct kv_txn_read *read, size_t *budget)
 {
     if (read->judge == NULL) {
+        kv_pin_take(kv, &read->pin, kv->revision); /* keeps `kv` alive between slices */
         read->judge = authorize_txn(kv, read->who, read->request, read->arena);
     }
     int progress = authorize_step(read->judge, budget);
@@ -531,6 +532,7 @@ static int authorize_read(struct kv *kv, struct kv_txn_read *read, size_t *budge
     }
     read->error = progress != KV_DONE ? progress : check_revision(kv, &read->who);
     read->allowed = read->error == 0;
+    kv_pin_drop(&read->pin);
     return KV_DONE;
 }
 
@@ -543,6 +545,7 @@ int kv_txn_read_step(struct kv *kv, struct kv_txn_read *read, size_t budget)
         return read->error == 0 ? KV_MORE : KV_DONE;
     }
     if (read->work == NULL) {
+        kv_pin_drop(&read->pin); /* if authentication was disabled during the authorization */
         kv_pin_take(kv, &read->pin, kv->revision);
         read->work = txn_begin(kv, read->request, kv->revision, true, &read->deferred, read->arena);
     }
@@ -563,7 +566,7 @@ void kv_txn_read_cancel(struct kv *kv, struct kv_txn_read *read)
     (void)kv;
     if (read->work != NULL) {
         txn_end(read->work);
-        kv_pin_drop(&read->pin);
         read->work = NULL;
     }
+    kv_pin_drop(&read->pin);
 }

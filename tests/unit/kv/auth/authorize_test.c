@@ -349,6 +349,36 @@ static void test_who_may_not_write_a_leases_keys_may_not_end_it_nor_tie_others_t
     kv_fixture_close(&bed);
 }
 
+/* Otherwise a Raft snapshot could free the state machine between two slices. */
+static void test_a_txn_that_is_being_authorized_keeps_its_state_machine_in_use(void **state)
+{
+    (void)state;
+    struct kv_fixture bed;
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT, *ops[] = {&op, &op, &op, &op};
+    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
+    op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    op.request_range = &range;
+    request.success = ops;
+    request.n_success = 4;
+    open_bed(&bed);
+    kv_fixture_commit(&bed);
+    for (int way = 0; way < 3; way++) { /* allowed, canceled, denied */
+        range.key = kv_fixture_bytes(way == 2 ? "z" : "a");
+        struct kv_txn_read read = {.request = &request, .who = bed.who, .arena = &bed.arena};
+        while (kv_txn_read_step(bed.kv, &read, 1) == KV_MORE) {
+            assert_false(kv_unused(bed.kv));
+            if (way == 1) {
+                kv_txn_read_cancel(bed.kv, &read);
+                break;
+            }
+        }
+        assert_int_equal(read.error, way == 2 ? ERR_PERMISSION_DENIED : 0);
+        assert_true(kv_unused(bed.kv));
+    }
+    kv_fixture_close(&bed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -358,6 +388,7 @@ int main(void)
         cmocka_unit_test(test_changes_are_judged_when_they_are_applied),
         cmocka_unit_test(test_a_txn_is_judged_with_all_that_is_nested_in_it),
         cmocka_unit_test(test_a_txn_without_anything_in_it_is_anybodys),
+        cmocka_unit_test(test_a_txn_that_is_being_authorized_keeps_its_state_machine_in_use),
         cmocka_unit_test(test_who_may_not_write_a_leases_keys_may_not_end_it_nor_tie_others_to_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
