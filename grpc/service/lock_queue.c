@@ -127,15 +127,29 @@ Etcdserverpb__ResponseHeader *lock_queue_header(const ProtobufCMessage *response
 
 /* --- deleting the contender's key --------------------------------------------------------------------------------- */
 
+/* It outlives a call that is canceled. */
+struct lock_withdrawal {
+    struct core_request request;
+    struct lock_queue *queue; /* the call that fails when this is done; or NULL */
+    enum grpc_code code;
+    const char *text; /* in the call's arena */
+};
+
+static void finish(struct lock_queue *queue, enum grpc_code code, const char *text);
+
 static void withdrawn(struct core_request *request, int error, ProtobufCMessage *response)
 {
+    struct lock_withdrawal *withdrawal = container_of(request, struct lock_withdrawal, request);
     (void)error;
     (void)response;
-    free(request);
+    if (withdrawal->queue != NULL) {
+        finish(withdrawal->queue, withdrawal->code, withdrawal->text);
+    }
+    free(withdrawal);
 }
 
-/* Proposes to delete the contender's key if its create revision is unchanged. Does not wait for the result. */
-static void withdraw(struct lock_queue *queue)
+/* Proposes to delete the contender's key if its create revision is unchanged. NULL if the proposal is refused. */
+static struct lock_withdrawal *withdraw(struct lock_queue *queue)
 {
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
@@ -145,15 +159,17 @@ static void withdraw(struct lock_queue *queue)
     txn.compare = &compare;
     txn.success = &op;
     internal.txn = &txn;
-    struct core_request *request = mem_zalloc(sizeof *request);
+    struct lock_withdrawal *withdrawal = mem_zalloc(sizeof *withdrawal);
+    struct core_request *request = &withdrawal->request;
     request->done = withdrawn;
     request->cleans_up = true;
     request->who = access_known(queue->services, queue->call);
     if (core_propose(queue->services->core, request, &internal) != 0) {
-        free(request);
-        return;
+        free(withdrawal);
+        return NULL;
     }
     write_attribution_doubt(queue->services->authors, request->id, queue->call, "LockCleanup");
+    return withdrawal;
 }
 
 /* --- ending the call ---------------------------------------------------------------------------------------------- */
@@ -175,16 +191,28 @@ void lock_queue_reply(struct lock_queue *queue, const ProtobufCMessage *message)
     arena_free(&scratch);
 }
 
-static void fail(struct lock_queue *queue, enum grpc_code code, const char *text)
+static void finish(struct lock_queue *queue, enum grpc_code code, const char *text)
 {
     struct arena scratch;
-    queue->call->audited = false; /* the audit record of its write does not show this later failure */
-    if (queue->placed) {
-        withdraw(queue);
-    }
     release(queue, &scratch);
     call_finish(queue->call, code, text);
     arena_free(&scratch);
+}
+
+/* The error waits for the deletion of the key, as in etcd. Otherwise the client could repeat the call with the same
+ * lease, get the lock with that key, and then lose the key. */
+static void fail(struct lock_queue *queue, enum grpc_code code, const char *text)
+{
+    queue->call->audited = false; /* the audit record of its write does not show this later failure */
+    queue->withdrawal = queue->placed ? withdraw(queue) : NULL;
+    if (queue->withdrawal == NULL) {
+        finish(queue, code, text);
+        return;
+    }
+    local_watch_close(&queue->watch);
+    queue->withdrawal->queue = queue;
+    queue->withdrawal->code = code;
+    queue->withdrawal->text = arena_printf(&queue->call->arena, "%s", text);
 }
 
 void lock_queue_fail_text(struct lock_queue *queue, const char *text)
@@ -217,8 +245,10 @@ static void cancelled(struct call *call, int reason)
     write_record_abandoned(queue->services, call, &queue->write);
     core_cancel(queue->services->core, &queue->write);
     core_txn_read_cancel(&queue->read);
-    if (queue->placed) {
-        withdraw(queue);
+    if (queue->withdrawal != NULL) {
+        queue->withdrawal->queue = NULL;
+    } else if (queue->placed) {
+        (void)withdraw(queue);
     }
     release(queue, &scratch);
     arena_free(&scratch);

@@ -41,7 +41,8 @@ struct lock_queue {
     struct core_request write;
     struct core_txn_read read;
     struct local_watch watch;
-    struct arena scratch; /* memory for the request in progress */
+    struct lock_withdrawal *withdrawal; /* the call has failed, and waits for the deletion of its key */
+    struct arena scratch;               /* memory for the request in progress */
     lock_queue_step *then;
     lock_queue_next *next;
 };
