@@ -204,7 +204,8 @@ void call_send_framed(struct call *call, const struct call_part *parts, size_t c
 /* Sends the response headers now (Watch: clients wait for them). No effect the second time. */
 void call_headers(struct call *call);
 
-/* Stops counting the call against the admission limit, because it waits for other calls that must still be admitted. */
+/* Stops counting the call against the admission limit, because it waits for other calls that must still be admitted.
+ * A client of the JSON gateway that closes its connection now cancels the call. */
 void call_wait(struct call *call);
 
 /* Returns false if the stream's send queue is full (64 KiB). The service should then wait for on_writable. */

@@ -41,6 +41,7 @@ struct gateway_call {
     size_t sent_bytes;             /* in protobuf encoding, as for gRPC */
     bool begun;                    /* the body of a streamed response has started */
     bool ended;
+    bool *freed; /* set when the call is freed; NULL unless its service is opening it */
 };
 
 #define LONG_ANSWER_BYTES ((size_t)64 * 1024)
@@ -131,6 +132,9 @@ static void done(struct gateway_call *gateway)
         long_request_end(gateway->decoded);
     }
     frame_free(&gateway->frames);
+    if (gateway->freed != NULL) {
+        *gateway->freed = true;
+    }
     free(gateway);
 }
 
@@ -265,6 +269,13 @@ static void resume(struct call *call)
     gateway_requests_hold(&container_of(call, struct gateway_call, call)->requests, false);
 }
 
+static void wait_for_others(struct call *call)
+{
+    if (call->route->kind == CALL_UNARY) { /* a stream has its own rules for the end of its input */
+        http1_abort_at_end_of_input(container_of(call, struct gateway_call, call)->request);
+    }
+}
+
 static bool is_writable(struct call *call)
 {
     return http1_writable(container_of(call, struct gateway_call, call)->request);
@@ -345,6 +356,7 @@ static const struct call_ops gateway_ops = {
     .send_framed = send_framed,
     .hold = hold,
     .resume = resume,
+    .wait = wait_for_others,
     .headers = begin,
     .writable = is_writable,
 };
@@ -488,7 +500,13 @@ void gateway_call_start_stream(struct gateway *gateway, struct http1_request *re
     if (!may_begin(owner, 0)) {
         return;
     }
+    bool freed = false;
+    owner->freed = &freed;
     target->route->open(target->service, &owner->call);
+    if (freed) {
+        return;
+    }
+    owner->freed = NULL;
     if (http1_upgraded(request)) {
         request->on_body = said;
     }

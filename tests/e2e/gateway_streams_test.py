@@ -4,6 +4,7 @@ Where there is an official etcd (build/interop/bin/etcd) each line must be the o
 
 import http.client
 import json
+import socket
 import time
 
 import tally
@@ -157,6 +158,18 @@ def test_pongs_do_not_heap_up(kedge, _):
         lazy.link.sendall(ping * 1000)
     check(kedge.anonymous_kb() < before + 10000, f"{before} kB, then {kedge.anonymous_kb()} kB")
     lazy.close()
+
+
+def test_pipelined_responses_do_not_heap_up(kedge, _):
+    post(kedge, "kv/put", {"key": b64("pipelined"), "value": b64("x" * 40000)})
+    body = json.dumps({"key": b64("pipelined"), "serializable": True})
+    request = f"POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+    with socket.create_connection(("127.0.0.1", kedge.port), timeout=20) as link:
+        link.sendall(request * 400)
+        time.sleep(2)
+        link.shutdown(socket.SHUT_WR)
+        received = link.makefile("rb").read()
+    check(received.count(b"HTTP/1.1 200") < 400 and received.endswith(b"429 Too Many Requests"), received[-100:])
 
 
 def test_a_watch_lives_until_its_caller_goes(kedge, _):

@@ -3,6 +3,7 @@
 that is stopped while calls wait. Where the official etcdctl has been built it must say the same."""
 
 import concurrent.futures
+import http.client
 import json
 import os
 import signal
@@ -31,6 +32,16 @@ def keys(member, prefix):
 
 def wait_for_keys(member, prefix, count):
     wait_for(f"{count} keys {prefix}", lambda: len(keys(member, prefix)) == count, 20)
+
+
+def test_a_json_client_that_disconnects_leaves_the_queue(member):
+    held = post(member, "lock/lock", {"name": b64("json")})
+    waiter = http.client.HTTPConnection(member.endpoint, timeout=20)
+    waiter.request("POST", "/v3/lock/lock", json.dumps({"name": b64("json")}))
+    wait_for_keys(member, "json/", 2)
+    waiter.close()
+    wait_for_keys(member, "json/", 1)
+    post(member, "lock/unlock", {"key": held["key"]})
 
 
 def test_a_command_runs_under_the_lock_and_its_end_is_kedgectls(member):

@@ -5,7 +5,8 @@
 #include <stdlib.h>
 
 #define AHEAD_BYTES ((size_t)64 * 1024) /* read-ahead limit while a handler runs */
-#define TLS_HANDSHAKE 0x16              /* the first byte of a TLS ClientHello */
+#define UNREAD_BYTES ((size_t)8 << 20)
+#define TLS_HANDSHAKE 0x16 /* the first byte of a TLS ClientHello */
 
 void http1_set_timer(struct http1 *h, uint64_t ms, uint64_t otherwise)
 {
@@ -186,7 +187,7 @@ static void begin_request(struct http1 *h)
     r->state = NULL;
     r->on_abort = NULL;
     r->on_writable = NULL;
-    r->is_finite = false;
+    r->is_finite = h->ends_with_input = false;
     r->on_body = NULL;
     r->on_body_end = NULL;
     r->on_room = NULL;
@@ -250,6 +251,10 @@ static bool read_head(struct http1 *h)
         return false;
     }
     if (len == 0) {
+        return false;
+    }
+    if (h->out.len > UNREAD_BYTES) { /* the client pipelines requests, and does not read the responses */
+        refuse(h, "429 Too Many Requests");
         return false;
     }
     struct bytes text = arena_copy(&h->request.arena, bytes_of(h->in.data, len));
@@ -438,10 +443,20 @@ static void on_end(struct connection *connection)
 {
     struct http1 *h = connection->state;
     h->peer_ended = true;
-    if (h->phase == HTTP1_TAKEN || (h->streaming && !h->request.is_finite)) {
+    if (h->phase == HTTP1_TAKEN || (h->streaming && !h->request.is_finite) ||
+        (h->phase == HTTP1_HANDLER && h->ends_with_input)) {
         connection_close(connection);
     } else if (h->phase != HTTP1_HANDLER) { /* the last response may not be fully sent yet */
         connection_close_when_drained(connection);
+    }
+}
+
+void http1_abort_at_end_of_input(struct http1_request *request)
+{
+    struct http1 *h = http1_of(request);
+    h->ends_with_input = true;
+    if (h->peer_ended) {
+        http1_set_timer(h, 1, 1); /* the caller does not expect on_abort here */
     }
 }
 

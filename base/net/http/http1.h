@@ -100,6 +100,8 @@ void http1_stream_end(struct http1_request *request);
  * http1_stream_write sends raw bytes. Finish with http1_stream_end. */
 void http1_upgrade(struct http1_request *request, const char *protocol);
 bool http1_can_upgrade(const struct http1_request *request); /* false for HTTP/1.0 */
+/* For a response that may take indefinitely: the request is aborted as soon as the client stops sending. */
+void http1_abort_at_end_of_input(struct http1_request *request);
 bool http1_upgraded(const struct http1_request *request);
 void http1_stream_abort(struct http1_request *request); /* closes the connection, truncating the body */
 /* Closes immediately, dropping queued output, without on_abort. Do not call it from one of the request's callbacks. */

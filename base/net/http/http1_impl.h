@@ -24,6 +24,7 @@ struct http1 {
     struct memory_claim buffered; /* for all other input */
     struct loop_timer timer;
     bool keep_alive, streaming, no_body, was_full, peer_ended, in_handler, served, asked, paused, upgraded;
+    bool ends_with_input; /* see http1_abort_at_end_of_input */
 };
 
 static inline struct http1 *http1_of(struct http1_request *request)

@@ -97,7 +97,16 @@ static void range(void *service, struct call *call, const ProtobufCMessage *mess
     }
 }
 
+static void refuse_stream(void *service, struct call *call)
+{
+    (void)service;
+    call_fail(call, ERR_STOPPED);
+}
+
 static const struct call_route routes[] = {
+    {"/etcdserverpb.Lease/LeaseKeepAlive", CALL_STREAM, CALL_NORMAL,
+     &etcdserverpb__lease_keep_alive_request__descriptor, &etcdserverpb__lease_keep_alive_response__descriptor, NULL,
+     refuse_stream},
     {"/etcdserverpb.KV/Range", CALL_UNARY, CALL_NORMAL, &etcdserverpb__range_request__descriptor,
      &etcdserverpb__range_response__descriptor, range, NULL},
 };
@@ -203,6 +212,14 @@ static const char *ask(struct fixture *f, const char *headers, const char *body)
 }
 
 /* --- tests -------------------------------------------------------------------------------------------------------- */
+
+/* The call is freed by then, so this test needs the address sanitizer. */
+static void test_a_stream_may_fail_while_it_is_opened(void **state)
+{
+    struct fixture *f = *state;
+    send_request(f, "/v3/lease/keepalive", "", "{\"ID\":1}");
+    assert_non_null(strstr(answer(f), "etcdserver: server stopped"));
+}
 
 static void test_a_call_is_answered_as_json(void **state)
 {
@@ -367,6 +384,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_call_is_answered_as_json),
+        TEST(test_a_stream_may_fail_while_it_is_opened),
         TEST(test_errors_have_status_code_and_escaped_text),
         TEST(test_a_request_is_at_most_as_long_as_grpc_takes_it),
         TEST(test_only_some_headers_become_metadata),
