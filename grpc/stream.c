@@ -150,7 +150,6 @@ static void on_claim(struct memory_claim *claim, bool granted)
         return;
     }
     widen(s);
-    http2_flush(s->http2);
     stream_resume(s);
 }
 
@@ -340,6 +339,7 @@ void stream_end(struct stream *s)
 
 void stream_resume(struct stream *s)
 {
+    http2_flush(s->http2); /* for the window updates that follow */
     if (!s->held && s->long_request != NULL && s->long_request->streamed && s->long_request->finished) {
         stream_deliver_decoded(s);
     }

@@ -244,9 +244,7 @@ void stream_deliver_decoded(struct stream *s)
 
 static void message_decoded(struct long_request *request)
 {
-    struct stream *s = request->owner;
-    http2_flush(s->http2); /* for the window updates that follow */
-    stream_resume(s);
+    stream_resume(request->owner);
 }
 
 static void stream_message(struct stream *s, struct bytes message)
