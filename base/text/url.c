@@ -192,3 +192,51 @@ bool url_can_bind(const struct url *url)
     return url->scheme == URL_UNIX || url->scheme == URL_UNIXS || strcmp(url->host, "localhost") == 0 ||
            inet_pton(AF_INET, url->host, address) == 1 || inet_pton(AF_INET6, without_zone, address) == 1;
 }
+
+/* --- what Go accepts ---------------------------------------------------------------------------------------------- */
+
+/* "[ADDRESS]" or "[ADDRESS%25ZONE]". Returns the text after it, or NULL. */
+static const char *skip_ipv6(const char *host, const char *end)
+{
+    char address[INET6_ADDRSTRLEN];
+    struct in6_addr parsed;
+    const size_t len = strcspn(host + 1, "%]");
+    const char *close = memchr(host, ']', (size_t)(end - host));
+    if (close == NULL || len >= sizeof address || (host[len + 1] == '%' && strncmp(host + len + 1, "%25", 3) != 0)) {
+        return NULL;
+    }
+    snprintf(address, sizeof address, "%.*s", (int)len, host + 1);
+    return inet_pton(AF_INET6, address, &parsed) == 1 ? close + 1 : NULL;
+}
+
+static bool authority_valid_in_go(const char *host, const char *end)
+{
+    const char *at = memrchr(host, '@', (size_t)(end - host));
+    if (host + strcspn(host, " \\^`{|}") < end) {
+        return false;
+    }
+    host = at != NULL ? at + 1 : host;
+    const char *port = *host == '[' ? skip_ipv6(host, end) : host + strcspn(host, ":[]%/?#");
+    return port == end || (port != NULL && *port == ':' && port + 1 + strspn(port + 1, "0123456789") == end);
+}
+
+static bool valid_in_go(const char *text)
+{
+    for (const char *p = text; *p != '\0'; p++) {
+        if (iscntrl((unsigned char)*p) || (*p == '%' && strspn(p + 1, "0123456789abcdefABCDEF") < 2)) {
+            return false;
+        }
+    }
+    const char *rest = strchr(text, ':') + 1;
+    return strncmp(rest, "//", 2) != 0 || authority_valid_in_go(rest + 2, rest + 2 + strcspn(rest + 2, "/?#"));
+}
+
+bool url_list_valid_in_go(const struct url_list *list)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (!valid_in_go(list->items[i].text)) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -30,6 +30,9 @@ const char *url_list_text(struct arena *arena, const struct url_list *list);
 bool url_list_has(const struct url_list *list, const char *text);
 bool url_list_equal(const struct url_list *a, const struct url_list *b);
 
+/* Returns true if Go's url.Parse accepts each URL. etcd panics on a peer URL that it cannot parse. */
+bool url_list_valid_in_go(const struct url_list *list);
+
 /* Returns true if the host is an IP address or "localhost", as etcd requires of a listen address. Unlike etcd, this
  * accepts an IPv6 address with a zone. */
 bool url_can_bind(const struct url *url);

@@ -90,7 +90,8 @@ static void member_add(void *service, struct call *call, const ProtobufCMessage 
     struct services *services = service;
     const Etcdserverpb__MemberAddRequest *request = (const Etcdserverpb__MemberAddRequest *)message;
     struct url_list urls;
-    if (url_list_of(&call->arena, request->peerurls, request->n_peerurls, &urls) != NULL) {
+    if (url_list_of(&call->arena, request->peerurls, request->n_peerurls, &urls) != NULL ||
+        !url_list_valid_in_go(&urls)) {
         call_fail(call, ERR_MEMBER_BAD_URLS);
         return;
     }
@@ -108,9 +109,10 @@ static void member_update(void *service, struct call *call, const ProtobufCMessa
     struct services *services = service;
     const Etcdserverpb__MemberUpdateRequest *request = (const Etcdserverpb__MemberUpdateRequest *)message;
     struct url_list urls;
-    if (kv_member(core_kv(services->core), request->id) != NULL &&
-        url_list_of(&call->arena, request->peerurls, request->n_peerurls, &urls) != NULL) {
-        call_fail(call, ERR_MEMBER_BAD_URLS);
+    if (url_list_of(&call->arena, request->peerurls, request->n_peerurls, &urls) != NULL ||
+        !url_list_valid_in_go(&urls)) {
+        const bool known = kv_member(core_kv(services->core), request->id) != NULL;
+        call_fail(call, known ? ERR_MEMBER_BAD_URLS : ERR_MEMBER_NOT_FOUND);
         return;
     }
     begun(call, core_member_update(services->core, &begin(services, call)->request, request->id, request->peerurls,

@@ -19,7 +19,9 @@ def refused(what, call):
                error.details() == "etcdserver: given member URLs are invalid", str(error))
 
 
-BROKEN = (["ftp://127.0.0.1:1"], ["http://127.0.0.1"], ["127.0.0.1:2380"], ["http://127.0.0.1:1/x"], [])
+BROKEN = (["ftp://127.0.0.1:1"], ["http://127.0.0.1"], ["127.0.0.1:2380"], ["http://127.0.0.1:1/x"], [],
+          ["http://${HOST}:2380"], ["http://node 4:2380"], ["http://[fe80::1%eth0]:2380"], ["http://a\tb:1"], ["http://[10.0.0.4]:1"],
+          ["unix://host:port"], ["unix:///run/100%"])
 
 with Member().start() as member:
     with Stubs(member) as s:
@@ -29,7 +31,7 @@ with Member().start() as member:
         for urls in BROKEN:
             refused(f"update {urls}", lambda: s.cluster.MemberUpdate(
                 pb.MemberUpdateRequest(ID=me.ID, peerURLs=urls), timeout=10))
-        for urls in (["http://127.0.0.1:1", "http://127.0.0.1:2"], list(me.peerURLs)):
+        for urls in (["http://127.0.0.1:1", "http://127.0.0.1:2"], ["http://[fe80::1%25eth0]:1", "unix:///run/a b"], list(me.peerURLs)):
             s.cluster.MemberUpdate(pb.MemberUpdateRequest(ID=me.ID, peerURLs=urls), timeout=10)
             now = s.cluster.MemberList(pb.MemberListRequest(), timeout=10).members[0]
             expect(f"update {urls}", list(now.peerURLs) == urls, str(now))

@@ -26,6 +26,7 @@ static void try_urls(struct arena *arena, const char *text)
     if (url_list_parse(arena, text, &urls) != NULL) {
         return;
     }
+    (void)url_list_valid_in_go(&urls);
     const char *printed = url_list_text(arena, &urls);
     CHECK(url_list_parse(arena, printed, &again) == NULL && url_list_equal(&urls, &again));
 }
