@@ -107,6 +107,9 @@ int member_open_state(struct member *member, char **reason)
     int error = kv_open(&settings, member->backend, &member->kv, reason);
     if (error != 0) {
         member->kv = NULL;
+        if (error == ERR_IO) {
+            index_cache_file_remove(member->snap_dir); /* without it, the verification needs less address space */
+        }
         return error;
     }
     member_check_cluster_version(member->kv);

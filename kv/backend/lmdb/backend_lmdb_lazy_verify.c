@@ -97,8 +97,8 @@ static int finish_verification(struct lmdb *l, const struct backend_rows *rows)
 {
     struct lmdb_check check;
     int error = check_rest(l, rows, NULL, &check);
-    if (error != 0) {
-        l->failed = true;
+    l->failed |= error != 0;
+    if (error != 0 && error != ERR_IO) {
         lmdb_damage(l, l->map + check.offset, check.reason);
     }
     return error;
