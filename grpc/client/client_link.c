@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define LAST_STREAM_ID (INT32_MAX - (1 << 24)) /* a busy proxy uses up the IDs of a connection within days */
 #define BACKOFF_FIRST_MS 100
 #define BACKOFF_MOST_MS 10000
 #define UNRESPONSIVE_MS 1000
@@ -160,6 +161,7 @@ static void on_read(struct connection *connection, struct bytes in)
         return;
     }
     ssize_t n = nghttp2_session_mem_recv(link->session, in.data, in.len);
+    link->draining |= nghttp2_session_get_next_stream_id(link->session) > LAST_STREAM_ID;
     if (n < 0 || is_over(link) || (link->phase == LINK_GREETING && link->settled && lends_identity(link))) {
         connection_close(connection);
         return;

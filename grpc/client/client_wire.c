@@ -110,8 +110,10 @@ void client_hold(struct client_call *call, bool hold)
     call->backlog = (struct buffer){0};
     bool outer = call->in_callback;
     call->in_callback = true;
-    client_wire_consume(call, backlog.len);
     read_messages(call, buffer_bytes(&backlog));
+    if (!call->ended) {
+        client_wire_consume(call, backlog.len - call->backlog.len);
+    }
     buffer_free(&backlog);
     if (call->over && call->backlog.len == 0) {
         stream_over(call, call->over_code);

@@ -1,5 +1,5 @@
 /* The client against servers made of bare frames. */
-#include "grpc/client/client.h"
+#include "grpc/client/client_impl.h"
 #include "tests/support/loopback.h"
 #include "tests/support/raw_http2.h"
 #include <setjmp.h>
@@ -120,12 +120,72 @@ static void test_a_client_may_go_while_a_connection_is_to_end(void **state)
     raw_http2_close(&old);
 }
 
+static void test_a_connection_is_replaced_before_it_runs_out_of_stream_ids(void **state)
+{
+    struct bed *bed = *state;
+    struct told watch = {0}, range = {0};
+    struct raw_http2 old, new;
+    begin(bed, "/a/Watch", &watch);
+    raw_http2_accept(&old, bed->listener, &bed->loop);
+    raw_http2_receive(&old, 20);
+    assert_int_equal(nghttp2_session_set_next_stream_id(bed->client->links[0]->session, INT32_MAX - 2), 0);
+    raw_http2_headers(&old, 1, 0, ANSWER);
+    raw_http2_receive(&old, 20);
+    for (int i = 0; i < 3; i++) {
+        begin(bed, "/a/Range", &range);
+    }
+    raw_http2_accept(&new, bed->listener, &bed->loop);
+    assert_non_null(strstr(raw_http2_receive(&new, 20), ":path=/a/Range"));
+    assert_int_equal(watch.ends, 0);
+    client_free(bed->client);
+    bed->client =
+        client_new(&bed->loop, &(struct client_options){.endpoints = (const char *const[]){"127.0.0.1:1", NULL}});
+    raw_http2_close(&old);
+    raw_http2_close(&new);
+}
+
+static void take_one(struct client_call *call, struct bytes message)
+{
+    on_message(call, message);
+    client_hold(call, true);
+}
+
+static void test_a_held_call_returns_credit_only_for_what_it_has_delivered(void **state)
+{
+    static const struct client_handler handler = {.on_message = take_one, .on_end = on_end};
+    static const char message[16000];
+    struct bed *bed = *state;
+    struct told told = {0};
+    struct raw_http2 server;
+    struct client_call *call =
+        client_open(bed->client, "/a/Snapshot", &handler, &(struct client_call_options){.state = &told});
+    raw_http2_accept(&server, bed->listener, &bed->loop);
+    raw_http2_receive(&server, 20);
+    raw_http2_frame(&server, NGHTTP2_SETTINGS, NGHTTP2_FLAG_ACK, 0, "", 0); /* so that the large window counts */
+    raw_http2_headers(&server, 1, 0, ANSWER);
+    for (int i = 0; i < 200; i++) {
+        raw_http2_message(&server, 1, 0, message, sizeof message);
+        raw_http2_receive(&server, 1);
+    }
+    raw_http2_receive(&server, 20);
+    for (int i = 0; i < 9; i++) {
+        client_hold(call, false);
+    }
+    assert_int_equal(told.messages, 10);
+    server.all = true;
+    assert_null(strstr(raw_http2_receive(&server, 20), "WINDOW_UPDATE 1 "));
+    client_cancel(call);
+    raw_http2_close(&server);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_calls_go_on_beside_a_connection_that_is_to_end),
         TEST(test_a_client_may_go_while_a_connection_is_to_end),
+        TEST(test_a_held_call_returns_credit_only_for_what_it_has_delivered),
+        TEST(test_a_connection_is_replaced_before_it_runs_out_of_stream_ids),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
