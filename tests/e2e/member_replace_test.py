@@ -72,6 +72,7 @@ def test_bad_requests_change_nothing(cluster):
     refused(cluster, "no member has the name or ID m9", "replace", "m9")
     refused(cluster, "m1 already has", "replace", "m3", "--force", f"--peer-urls={first.peer_url}")
     refused(cluster, "URL", "replace", "m3", "--force", "--peer-urls=nonsense")
+    refused(cluster, "has an invalid host", "replace", "m3", "--force", "--peer-urls=http://${HOST}:2380")
     refused(cluster, "needs one member name", "replace")
     refused(cluster, "member ID is not provided", "re")  # still short for remove
     refused(cluster, "already has the peer URLs", "add", "m4", "--auto-promote", f"--peer-urls={first.peer_url}")

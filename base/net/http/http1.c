@@ -65,7 +65,7 @@ static void refuse_with(struct http1 *h, const char *reason, const char *body)
     buffer_free(&h->body);
     claim_release(&h->claim);
     claim_release(&h->buffered);
-    loop_timer_stop(h->connection->loop, &h->timer);
+    http1_set_timer(h, h->options->idle_timeout_ms, 180000); /* the client may never read the response */
     connection_close_when_drained(h->connection);
 }
 

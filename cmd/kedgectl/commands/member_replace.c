@@ -5,6 +5,7 @@
  * addition, when the cluster knows neither the name nor the peer URLs. --peer-urls covers that gap. */
 #include "base/text/gotext.h"
 #include "base/text/shell.h"
+#include "base/text/url.h"
 #include "cmd/common/printable.h"
 #include "cmd/kedgectl/commands/member_change.h"
 #include "cmd/kedgectl/verbs.h"
@@ -116,6 +117,14 @@ static const char *plan(struct replacement *r)
     }
     if (error != NULL) {
         return error;
+    }
+    struct url_list parsed; /* the server would refuse these URLs only after the removal */
+    if (url_list_of(r->arena, change->peer_urls.items, change->peer_urls.count, &parsed) != NULL ||
+        !url_list_valid_in_go(&parsed)) {
+        return arena_printf(
+            r->arena,
+            "one of the peer URLs %s has an invalid host. Pass --peer-urls, and write the %% of an IPv6 zone as %%25",
+            member_urls_text(r->arena, change->peer_urls));
     }
     const Etcdserverpb__Member *holder = member_change_at(change, change->peer_urls, r->old_id);
     if (member != NULL && member->islearner && holder != member) {
