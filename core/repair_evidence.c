@@ -148,9 +148,11 @@ struct repair_tally repair_tally(const struct core *core)
     tally.complete = compared_voters == kv_voter_count(core->kv);
     tally.agrees = tally.same_voters + votes >= quorum(core);
     tally.backed = voting_witnesses >= quorum(core);
-    /* At most one of two independent members is the source of a copy. If all voters agree, no other version exists that
-     * the copy could outvote; otherwise a cluster that grew from one member would never have evidence. */
-    tally.confirms = witnesses >= 2 || (tally.same >= 2 && tally.complete && tally.different == 0);
+    /* At most one of two independent members is the source of a copy. They must be a quorum too, or the copy would turn
+     * two of five that are wrong alike into a majority. If all voters agree, no other version exists that the copy
+     * could outvote; otherwise a cluster that grew from one member would never have evidence. */
+    tally.confirms =
+        (witnesses >= 2 && witnesses >= quorum(core)) || (tally.same >= 2 && tally.complete && tally.different == 0);
     find_majority(core, &tally);
     return tally;
 }

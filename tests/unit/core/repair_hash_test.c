@@ -238,6 +238,19 @@ static void test_a_copy_of_a_wrong_member_does_not_outvote_the_right_one(void **
     assert_int_equal(kv_provenance(c.beds[copy].kv), KV_INDEPENDENT);
 }
 
+static void test_a_copy_does_not_make_a_majority_of_two_wrong_members_of_five(void **state)
+{
+    (void)state;
+    size_t right = start(5, REPAIR), copy = (right + 3) % 5;
+    flip((right + 1) % 5, 1);
+    flip((right + 2) % 5, 1);
+    make_copy(copy, 1);
+    compare_all();
+    cluster_fixture_advance(&c, 10000);
+    assert_only_damaged(CLUSTER_FIXTURE_NONE);
+    assert_int_equal(kv_provenance(c.beds[copy].kv), KV_COPIED);
+}
+
 static void test_two_copies_of_a_wrong_member_do_not_confirm_each_other(void **state)
 {
     (void)state;
@@ -484,6 +497,7 @@ int main(void)
         cmocka_unit_test_teardown(test_the_initial_check_rebuilds_only_the_member_that_differs, finish),
         cmocka_unit_test_teardown(test_without_repair_no_hashes_are_compared, finish),
         cmocka_unit_test_teardown(test_a_copy_of_a_wrong_member_does_not_outvote_the_right_one, finish),
+        cmocka_unit_test_teardown(test_a_copy_does_not_make_a_majority_of_two_wrong_members_of_five, finish),
         cmocka_unit_test_teardown(test_two_copies_of_a_wrong_member_do_not_confirm_each_other, finish),
         cmocka_unit_test_teardown(test_etcd_and_other_histories_are_no_evidence, finish),
         cmocka_unit_test_teardown(test_a_finding_ends_with_the_removal_of_the_member_that_differs, finish),
