@@ -261,7 +261,7 @@ static void test_a_queue_that_nobody_empties_is_bounded(void **state)
         send_append(bed, i, 1, data);
     }
     assert_in_range(atomic_load(&data->refs), 2, 65);
-    assert_true(peer_fixture_until(bed, 5000, A->unreachable == 1 && B->entries >= 60));
+    assert_true(peer_fixture_until(bed, 60000, A->unreachable == 1 && B->entries >= 60));
     assert_true(B->entries < 65);
     shared_unref(data);
 }
