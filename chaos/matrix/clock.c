@@ -138,7 +138,7 @@ static uint64_t signature(const struct member *m)
     }
     const struct raft_status raft = core_raft_status(machine->core);
     return mix(mix(mix(machine->started_ms, raft.leader), raft.applied),
-               (uint64_t)core_restart_decision(machine->core) << 1 | core_ready(machine->core));
+               (uint64_t)core_restart_decision(machine->core) << 2 | raft.quorum_full << 1 | core_ready(machine->core));
 }
 
 /* How long the member may show no change and still be about to act. */
