@@ -60,7 +60,7 @@ static unsigned recovery_advice(const struct start_facts *f)
     }
     const bool is_member = f->survey.members == NULL ? !f->survey.foreign : f->survey.self != NULL;
     const bool rejoins_by_itself =
-        repairs(f) && is_member && f->files.mixup == START_NO_MIXUP && !f->files.etcd_backend;
+        repairs(f) && is_member && !f->survey.alone && f->files.mixup == START_NO_MIXUP && !f->files.etcd_backend;
     return (rejoins_by_itself ? ADVICE_REPLACE : ADVICE_REJOIN) | (f->survey.quorum ? 0 : ADVICE_FORCE_SURVIVOR) | own;
 }
 
