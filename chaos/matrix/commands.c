@@ -5,15 +5,57 @@
 
 enum { RETRY_MS = 1000, ATTEMPTS = 8, PENDING = 1 };
 
-/* --- changes of members ------------------------------------------------------------------------------------------- */
-
-enum change { CHANGE_ADD, CHANGE_ADD_LEARNER, CHANGE_REMOVE, CHANGE_PROMOTE };
-
-static void changed(struct core_request *request, int error, ProtobufCMessage *response)
+static void ended(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
     *(int *)request->owner = error;
 }
+
+/* Waits for a request whose owner is an int that is PENDING. A request ends when its member does. */
+static int await(struct member *at, struct core_request *request)
+{
+    const int *result = request->owner;
+    at->machine.dirty = true;
+    while (*result == PENDING && !at->trial->over) {
+        trial_advance(at->trial, 20);
+    }
+    if (*result == PENDING) {
+        core_cancel(at->machine.core, request);
+    }
+    return *result;
+}
+
+/* --- alarms ------------------------------------------------------------------------------------------------------- */
+
+/* Only for the NOSPACE alarm of a former member, as after a restore. A current member must clear its own. */
+bool command_disarm(struct member *home)
+{
+    struct arena arena = {0};
+    size_t count;
+    struct kv *kv = core_kv(home->machine.core);
+    Etcdserverpb__AlarmMember **alarms = kv_alarms(kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &arena, &count);
+    Etcdserverpb__AlarmRequest alarm = ETCDSERVERPB__ALARM_REQUEST__INIT;
+    alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
+    alarm.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+    for (size_t i = 0; i < count; i++) {
+        alarm.memberid = kv_member(kv, alarms[i]->memberid) == NULL ? alarms[i]->memberid : alarm.memberid;
+    }
+    arena_free(&arena);
+    Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    internal.alarm = &alarm;
+    int result = PENDING;
+    struct core_request request = {.done = ended, .owner = &result};
+    if (alarm.memberid == 0 || core_propose(home->machine.core, &request, &internal) != 0) {
+        return false;
+    }
+    trial_note(home->trial, "operator: alarm disarm, against m%u", home->machine.slot);
+    (void)await(home, &request);
+    return true;
+}
+
+/* --- changes of members ------------------------------------------------------------------------------------------- */
+
+enum change { CHANGE_ADD, CHANGE_ADD_LEARNER, CHANGE_REMOVE, CHANGE_PROMOTE };
 
 static struct member *leader_of(struct member *home)
 {
@@ -32,7 +74,6 @@ static int submit(struct member *at, struct member *m, enum change change, struc
     char *urls[] = {(char *)m->trial->network.members[m->machine.slot].peer_urls.items[0].text};
     const struct kv_member *listed = listed_at(at, m);
     uint64_t id;
-    at->machine.dirty = true;
     if (change == CHANGE_ADD || change == CHANGE_ADD_LEARNER) {
         return core_member_add(at->machine.core, request, urls, 1, change == CHANGE_ADD_LEARNER, &id);
     }
@@ -43,19 +84,13 @@ static int submit(struct member *at, struct member *m, enum change change, struc
                                    : core_member_promote(at->machine.core, request, listed->id, false);
 }
 
-/* A request ends when its member does. */
 static int try_change(struct member *at, struct member *m, enum change change)
 {
     int result = PENDING;
-    struct core_request request = {.done = changed, .owner = &result};
+    struct core_request request = {.done = ended, .owner = &result};
     const int error = submit(at, m, change, &request);
-    while (error == 0 && result == PENDING && !m->trial->over) {
-        trial_advance(m->trial, 20);
-    }
-    if (error == 0 && result == PENDING) {
-        core_cancel(at->machine.core, &request);
-    }
-    return error != 0 ? error : result;
+    at->machine.dirty = true;
+    return error != 0 ? error : await(at, &request);
 }
 
 /* The server refuses some changes until its connections are five seconds old. */

@@ -264,6 +264,7 @@ void check_outcome(struct trial *t);
 bool command_promote(struct member *home, struct member *m);
 bool command_replace(struct member *home, struct member *m);
 bool command_rejoin(struct member *home, struct member *m, bool learner);
+bool command_disarm(struct member *home);
 void command_force(struct member *m);
 void command_restore(struct trial *t, const struct buffer *snapshot, unsigned slots);
 

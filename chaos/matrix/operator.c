@@ -532,12 +532,19 @@ static bool is_electing(struct round *r)
     return false;
 }
 
+static bool end_alarm(struct round *r)
+{
+    return r->home != NULL && status_finding(status_at(r, r->home), FINDING_NOSPACE_ALARM) != NULL &&
+           command_disarm(r->home);
+}
+
 static bool take_a_step(struct round *r)
 {
     return promote_learner(r) || start_new_member(r) || end_conflict(r) || end_difference(r) ||
            follow_start_advice(r, ADVICE_CORRECT, ADVICE_REJOIN) || follow_last_words(r) ||
            (!is_electing(r) && follow_start_advice(r, ADVICE_FORCE_SURVIVOR, ADVICE_RESTORE_BACKUP)) ||
-           bring_back(r, true) || bring_back(r, false) || end_corruption(r) || (!is_electing(r) && recover_quorum(r));
+           bring_back(r, true) || bring_back(r, false) || end_corruption(r) || end_alarm(r) ||
+           (!is_electing(r) && recover_quorum(r));
 }
 
 static const char *complaint(struct round *r)
