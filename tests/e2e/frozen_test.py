@@ -4,8 +4,11 @@ while its server is alive. Every scenario waits for timeouts, so all of them run
 
 import concurrent.futures
 import contextlib
+import select
 import signal
+import socket
 import subprocess
+import threading
 import time
 
 import programs
@@ -54,6 +57,27 @@ def all_give_up(endpoint, cause):
             check(result.status > 0 and cause in result.errors, f"{command}: {result}")
 
 
+def relay(port, member, must_end):
+    """Forwards one connection to the member, until must_end accepts all that the client has sent."""
+    with socket.create_server(("127.0.0.1", port)) as listener:
+        listener.settimeout(40)
+        client = listener.accept()[0]
+    with client, socket.create_connection(("127.0.0.1", member.port)) as upstream:
+        sent = b""
+        while True:
+            source = select.select([client, upstream], [], [])[0][0]
+            data = source.recv(65536)
+            sent += data if source is client else b""
+            if not data or must_end(sent):
+                return
+            (upstream if source is client else client).sendall(data)
+
+
+def gets_the_lock(waiter):
+    if not waiter.stdout.readline().startswith("a/"):
+        raise AssertionError(f"the waiter did not get the lock: {programs.ended(waiter, 10)}")
+
+
 def test_commands_give_up_on_an_absent_server():
     all_give_up(f"127.0.0.1:{free_port()}", "connection refused")
 
@@ -90,7 +114,7 @@ def test_a_watch_and_a_lock_outlast_an_outage():
         programs.said(member, "put", "w", "1")
         holder.stdout.readline()
         with running(member.endpoint, "lock --ttl=60 a") as waiter, running(member.endpoint, "watch --rev=1 w") as watch:
-            wait_for("the second key", lambda: programs.said(member, "get", "--prefix", "--keys-only", "a/").count("a/") == 2)
+            wait_for("both watches", lambda: "\netcd_debugging_mvcc_watcher_total 2\n" in member.get("/metrics"))
             check_equal("the first event", [watch.stdout.readline() for _ in range(3)], ["PUT\n", "w\n", "1\n"])
             member.kill()
             check("No connection yet" in watch.stderr.readline(), "the watch reports the outage")
@@ -99,7 +123,21 @@ def test_a_watch_and_a_lock_outlast_an_outage():
             programs.said(member, "put", "w", "2")
             check_equal("the second event", [watch.stdout.readline() for _ in range(3)], ["PUT\n", "w\n", "2\n"])
             holder.terminate()
-            check(waiter.stdout.readline().startswith("a/"), "the waiter did not get the lock")
+            gets_the_lock(waiter)
+
+
+def test_a_lock_outlasts_an_outage_that_starts_before_its_watch():
+    port = free_port()
+    with server() as member, running(member.endpoint, "lock --ttl=60 a") as holder:
+        holder.stdout.readline()
+        with running(f"127.0.0.1:{port}", "lock --ttl=60 a") as waiter:
+            # The transaction that queues the key reads the prefix in both branches. The third read looks for the key before it.
+            relay(port, member, lambda sent: sent.count(b"\x0a\x02a/") > 2)
+            check("No connection yet" in waiter.stderr.readline(), "the waiter reports the outage")
+            time.sleep(1)  # now the outage is longer than the wait for a first connection
+            threading.Thread(target=relay, args=(port, member, lambda _: False), daemon=True).start()
+            holder.terminate()
+            gets_the_lock(waiter)
 
 
 with concurrent.futures.ThreadPoolExecutor(max_workers=8) as pool:

@@ -337,6 +337,7 @@ static void on_predecessor(struct hold *h, const Etcdserverpb__WatchResponse *re
 
 const char *lock_session_wait_turn(struct hold *h)
 {
+    client_outlast_outages(h->session->client); /* the key is queued, and its lease limits the wait */
     for (;;) {
         Etcdserverpb__RangeRequest request;
         Etcdserverpb__RangeResponse *found;
