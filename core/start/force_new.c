@@ -88,33 +88,6 @@ static size_t changes(const struct standing *standing, struct raft_entry *entrie
     return count;
 }
 
-/* The entries replace everything after `last`. A torn write may have kept entries and lost the hard state, so the last
- * entry's term may be the later one (raft_start). */
-static int save(struct start *start, uint64_t last, struct raft_entry *entries, size_t count)
-{
-    struct raft_hard_state state = start->contents.hard_state;
-    const uint64_t last_term = start->contents.last_term > 0 ? start->contents.last_term : 1;
-    if (state.term < last_term) {
-        state = (struct raft_hard_state){.term = last_term};
-    }
-    for (size_t i = 0; i < count; i++) {
-        entries[i].index = last + 1 + i;
-        entries[i].term = state.term;
-    }
-    state.commit = last + count;
-    int error = wal_open_finish(start->wal, &start->contents, &start->why);
-    if (error != 0) {
-        start->wal = NULL;
-        return error;
-    }
-    error = wal_save(start->wal, entries, count, &state);
-    error = error != 0 ? error : wal_sync(start->wal);
-    if (error != 0) {
-        start_because(start, wal_reason(start->wal));
-    }
-    return error;
-}
-
 /* Finds the last entry to keep. The log ends before an entry that removes this member, unless that is known to be
  * committed. */
 static int find_standing(struct start *start, struct standing *standing, uint64_t *last)
@@ -172,7 +145,7 @@ static int append_entries(struct start *start, const struct standing *standing, 
                                               .member_changes = count};
     entries[count++] =
         lineage_entry(start->facts.files.self, start->settings.lineage_id, start->host->wall_ms(start) / 1000);
-    const int error = save(start, last, entries, count);
+    const int error = start_append(start, last, entries, count, &start->why);
     for (size_t i = 0; i < count; i++) {
         shared_unref(entries[i].data);
     }

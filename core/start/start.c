@@ -96,6 +96,33 @@ static int check_cluster(struct start *start)
 
 /* --- actions ------------------------------------------------------------------------------------------------------ */
 
+/* A torn write may have kept entries and lost the hard state, so the last entry's term may be the later one
+ * (raft_start). */
+int start_append(struct start *start, uint64_t last, struct raft_entry *entries, size_t count, char **reason)
+{
+    struct raft_hard_state state = start->contents.hard_state;
+    const uint64_t last_term = start->contents.last_term > 0 ? start->contents.last_term : 1;
+    if (state.term < last_term) {
+        state = (struct raft_hard_state){.term = last_term};
+    }
+    for (size_t i = 0; i < count; i++) {
+        entries[i].index = last + 1 + i;
+        entries[i].term = state.term;
+    }
+    state.commit = last + count;
+    int error = wal_open_finish(start->wal, &start->contents, reason);
+    if (error != 0) {
+        start->wal = NULL;
+        return error;
+    }
+    error = wal_save(start->wal, entries, count, &state);
+    error = error != 0 ? error : wal_sync(start->wal);
+    if (error != 0) {
+        *reason = mem_strdup(wal_reason(start->wal));
+    }
+    return error;
+}
+
 /* An etcd database that cannot be converted is left to the operator, unless it is kedge's own spare copy. */
 static int convert(struct start *start)
 {

@@ -116,6 +116,10 @@ enum start_result start_run(struct start *start);
  * in start->decision, and START_READY means that the member would take it. host->ask may be NULL. */
 enum start_result start_preview(struct start *start);
 
+/* For an action of a member that is, or becomes, the only voter. Durably appends committed entries to the WAL, in place
+ * of everything after `last`, and sets their index and term. Returns 0, or an error with a heap-allocated *reason. */
+int start_append(struct start *start, uint64_t last, struct raft_entry *entries, size_t count, char **reason);
+
 /* For a member that was removed while it ran: whether a restart would bring it back under a new ID. Of the host, only
  * `ask` and `find_peers` are used. */
 bool start_would_rejoin(struct start *start, struct wal_metadata self, uint64_t history, const struct kv *kv);

@@ -12,6 +12,7 @@
 #include "base/os/dir.h"
 #include "base/version.h"
 #include "kv/cluster/version.h"
+#include "server/migrate/convert_auth.h"
 #include "server/migrate/convert_backend.h"
 #include "server/migrate/convert_source.h"
 #include "server/migrate/convert_v2.h"
@@ -158,11 +159,8 @@ static int build(struct convert *c, const struct backend_op *ids, size_t id_coun
 
 static struct convert_backend_config backend_settings(const struct convert *c)
 {
-    return (struct convert_backend_config){.path = c->built,
-                                           .snap_dir = c->config->snap_dir,
-                                           .wal_dir = c->config->wal_dir,
-                                           .log = c->log,
-                                           .disable_auth = c->source.auth_enabled && c->config->disable_auth};
+    return (struct convert_backend_config){
+        .path = c->built, .snap_dir = c->config->snap_dir, .wal_dir = c->config->wal_dir, .log = c->log};
 }
 
 /* Steps 4 and 5. */
@@ -258,7 +256,10 @@ static int run(struct convert *c)
              log_str("cluster-version", c->source.cluster_version));
     error = make(c);
     error = error != 0 ? error : check_cluster_version(c);
+    const bool disables_auth = c->source.auth_enabled && c->config->disable_auth;
+    error = error != 0 || !disables_auth ? error : convert_auth_check(c->config, &c->at, c->reason);
     error = error != 0 ? error : save_v2_keys(c);
+    error = error != 0 || !disables_auth ? error : convert_auth_disable(c->config, c->reason);
     error = error != 0 ? error : place(c);
     remove_built(c); /* after a success, only the lock file is left to remove */
     return error;

@@ -11,11 +11,12 @@
  *   4. Build db.tmp.etcd from it (snapshot/install.h), which reads every page and record, and sync it. After a crash
  *      up to here, `db` is still etcd's and the next start begins again.
  *   5. Reopen the new file and verify all pages and checksums. Compare its position, members and version with the WAL,
- *      and reject it on a mismatch. Durably commit --migrate-disable-auth, if set. Close the file.
+ *      and reject it on a mismatch. Close the file.
  *      If etcd has v2 keys, save them to member/v2-keys.INDEX.json and log a warning (convert_v2.h).
+ *      With --migrate-disable-auth, append the entry of `auth disable` to the WAL. A second one does no harm.
  *   6. link(db, db.etcd.POSITION) and sync the directory. A crash here has the same effect as in step 4.
  *   7. rename(db.tmp.etcd, db). After a crash here, `db` is either etcd's (as in step 4) or kedge's (done).
- *   8. Sync the directory. Only then does the member open `db` and write to it or to the WAL.
+ *   8. Sync the directory. Only then does the member open `db` and write to it.
  *
  * The original is never modified or removed. It remains as member/snap/db.etcd.POSITION, where POSITION is the index of
  * its last entry in 16 hexadecimal digits (followed by .2, .3 and so on if the name is taken). Neither kedge nor etcd
@@ -31,16 +32,17 @@ struct convert_config {
     const char *snap_dir, *db_path; /* DIR/member/snap, and db in it */
     const char *backend_path;       /* the target of step 7: db_path, except with --etcd-readable */
     const char *wal_dir;
-    /* --migrate-disable-auth: disables authentication in the new database, as `auth disable` does. Only for a
-     * one-member cluster that was shut down cleanly. */
-    bool disable_auth;
+    bool disable_auth; /* --migrate-disable-auth (convert_auth.h) */
+    /* Durably appends a committed entry to the WAL. Returns 0, or an error with a heap-allocated *reason. */
+    int (*append)(void *arg, struct raft_entry *entry, char **reason);
+    void *arg;
 };
 
 /* Is the file an etcd database? False if it is missing or unreadable; the code that opens it reports that. */
 bool convert_is_needed(const char *db_path);
 
 /* Converts the database and logs progress. `log` is the contents of the WAL. Returns 0, or an error with the cause
- * and the fix in *reason (heap-allocated). On error, the directory is unchanged. */
+ * and the fix in *reason (heap-allocated). A directory that is rejected stays unchanged. */
 int convert_backend(const struct convert_config *config, const struct wal_contents *log, char **reason);
 
 #endif

@@ -1,4 +1,4 @@
-/* Validates a converted database against the WAL, and implements --migrate-disable-auth. */
+/* Validates a converted database against the WAL. */
 #include "server/migrate/convert_backend.h"
 
 #include "base/check.h"
@@ -63,10 +63,10 @@ static int read_version(struct backend_read *read, struct convert_position *at, 
     return 0;
 }
 
-/* `members` is the member count. A WAL's first entries only add members, so keys at that index come from a restore. */
-static int check_log(const struct convert_position *at, uint64_t members, const struct wal_contents *log, char **reason)
+/* A WAL's first entries only add members, so keys at that index come from a restore. */
+static int check_log(const struct convert_position *at, const struct wal_contents *log, char **reason)
 {
-    if (at->rows > 0 && at->index <= members && log->snapshot.index < at->index) {
+    if (at->rows > 0 && at->index <= at->members && log->snapshot.index < at->index) {
         return refuse(reason, ERR_INVALID,
                       "it was restored from a snapshot, but the write-ahead log is older: use the whole directory that "
                       "the restore created, including its WAL");
@@ -104,51 +104,13 @@ static int look(const struct convert_backend_config *config, struct backend_read
     at->index = backend_get_number(read, BACKEND_META, "consistent_index");
     at->term = backend_get_number(read, BACKEND_META, "term");
     at->rows = backend_count(read, BACKEND_KEY);
+    at->members = backend_count(read, BACKEND_MEMBERS);
     int error = read_version(read, at, reason);
     if (error != 0 || has_later_snapshot(config, at)) {
         return error;
     }
-    error = check_log(at, backend_count(read, BACKEND_MEMBERS), config->log, reason);
+    error = check_log(at, config->log, reason);
     return error != 0 ? error : convert_members_check(read, at->index, config->log, config->wal_dir, reason);
-}
-
-/* --- authentication ----------------------------------------------------------------------------------------------- */
-
-/* Authentication is disabled outside of Raft, so the cluster must have no other member whose state would diverge. The
- * WAL must have no unapplied entries: with authentication disabled, replay would apply requests that etcd denied. */
-static int check_may_disable(struct backend_read *read, const struct convert_position *at,
-                             const struct wal_contents *log, char **reason)
-{
-    uint64_t members = backend_count(read, BACKEND_MEMBERS);
-    if (members > 1) {
-        return refuse(reason, ERR_INVALID,
-                      "--migrate-disable-auth requires a one-member cluster, but this cluster has %" PRIu64
-                      " members: run `etcdctl auth disable` while etcd is still running",
-                      members);
-    }
-    if (log->last_index > at->index) {
-        return refuse(reason, ERR_INVALID,
-                      "--migrate-disable-auth requires that etcd was shut down cleanly, but its WAL has %" PRIu64
-                      " entries that are not in its database: start etcd once more and stop it with SIGTERM",
-                      log->last_index - at->index);
-    }
-    return 0;
-}
-
-/* Has the same effect as `auth disable`: increments the auth revision, and keeps users and roles. */
-static int disable_auth(struct backend *backend, uint64_t revision, char **reason)
-{
-    static const uint8_t off[] = {0};
-    uint8_t next[8];
-    put_be64(next, revision + 1);
-    struct backend_op ops[] = {
-        {BACKEND_PUT, BACKEND_AUTH, bytes_str("authEnabled"), bytes_of(off, sizeof off)},
-        {BACKEND_PUT, BACKEND_AUTH, bytes_str("authRevision"), bytes_of(next, sizeof next)},
-    };
-    log_warn("authentication is disabled: any client that can reach this member can read and write all keys",
-             log_uint("auth-revision", revision + 1),
-             log_str("advice", "remove --migrate-disable-auth now, or it applies to the next conversion too"));
-    return commit(backend, ops, 2, reason);
 }
 
 /* --- public functions --------------------------------------------------------------------------------------------- */
@@ -164,14 +126,7 @@ int convert_backend_finish(const struct convert_backend_config *config, struct c
     }
     CHECK(backend_read_begin(backend, &read) == 0);
     error = look(config, read, out, reason);
-    if (error == 0 && config->disable_auth) {
-        error = check_may_disable(read, out, config->log, reason);
-    }
-    uint64_t auth_revision = backend_get_number(read, BACKEND_AUTH, "authRevision");
     backend_read_end(read);
-    if (error == 0 && config->disable_auth) {
-        error = disable_auth(backend, auth_revision, reason);
-    }
     backend_close(backend);
     return error;
 }

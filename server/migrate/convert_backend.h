@@ -1,4 +1,4 @@
-/* Validates and adjusts a newly converted database before it is renamed into place. */
+/* Validates a newly converted database before it is renamed into place. */
 #ifndef SERVER_MIGRATE_CONVERT_BACKEND_H
 #define SERVER_MIGRATE_CONVERT_BACKEND_H
 
@@ -8,17 +8,17 @@
 struct convert_backend_config {
     const char *path, *snap_dir, *wal_dir;
     const struct wal_contents *log; /* the WAL that the database must match */
-    bool disable_auth;              /* disable authentication in the database */
 };
 
 /* Describes the converted database. */
 struct convert_position {
     uint64_t index, term;
-    uint64_t rows;    /* records in the key table */
+    uint64_t rows; /* records in the key table */
+    uint64_t members;
     char version[32]; /* storage version; "3.5.0" if absent, as etcd assumes */
 };
 
-/* Opens and verifies the database, checks it against the WAL, commits the requested changes durably and closes it.
+/* Opens and verifies the database, checks it against the WAL and closes it.
  * Returns 0, or an error with a heap-allocated *reason. */
 int convert_backend_finish(const struct convert_backend_config *config, struct convert_position *out, char **reason);
 

@@ -150,6 +150,12 @@ static int open_backend(struct start *start, bool create, struct kv **kv, char *
     return error;
 }
 
+static int append(void *arg, struct raft_entry *entry, char **reason)
+{
+    struct start *start = arg;
+    return start_append(start, start->contents.last_index, entry, 1, reason);
+}
+
 static int convert(struct start *start, char **reason)
 {
     const struct member *member = member_of(start);
@@ -159,7 +165,9 @@ static int convert(struct start *start, char **reason)
                                             .db_path = member->db_path,
                                             .backend_path = member->backend_path,
                                             .wal_dir = member->wal_dir,
-                                            .disable_auth = member->config->migrate_disable_auth && !repairs};
+                                            .disable_auth = member->config->migrate_disable_auth && !repairs,
+                                            .append = append,
+                                            .arg = start};
     return convert_backend(&settings, &start->contents, reason);
 }
 

@@ -14,7 +14,7 @@ from contextlib import closing
 
 import tally
 from member import Member
-from programs import kedgectl, kedgeutl, said, skip_without_failpoints
+from programs import ETCD, KEDGE, is_there, kedgectl, kedgeutl, said, skip_without_failpoints
 from tally import check
 
 SAMPLES = "tests/data/etcd"
@@ -112,6 +112,40 @@ def test_authentication_is_switched_off_on_demand():
         old.flags.pop()
         old.stop()
         old.start()
+
+
+def with_a_lost_root_password(member):
+    """Leaves a data directory of etcd whose WAL has the entry that enabled authentication."""
+    if not is_there(ETCD):
+        raise tally.Skipped("etcd is not built")
+    member.program = ETCD
+    said(member.start(), "user", "add", "root:secret")
+    said(member, "auth", "enable")
+    member.stop()
+    member.program = KEDGE
+    member.flags.append("--migrate-disable-auth")
+
+
+def test_a_repair_keeps_the_writes_after_authentication_was_disabled():
+    with Member() as member:
+        with_a_lost_root_password(member)
+        said(member.start(), "put", "after", "x")
+        member.flags.pop()
+        member.stop()
+        os.truncate(os.path.join(member.data, "member/snap/db"), 5000)
+        check(said(member.start(), "get", "after").split() == ["after", "x"], "the put is gone")
+
+
+def test_authentication_is_disabled_despite_a_crash_at_each_step():
+    skip_without_failpoints()
+    for step in STEPS:
+        with Member() as member:
+            with_a_lost_root_password(member)
+            member.environment = {"GOFAIL_FAILPOINTS": f"{step}=panic"}
+            member.begin()
+            check(member.process.wait(30) == 2, f"{step} was not reached: {member.output()}")
+            member.environment = {}
+            said(member.start(), "put", "after", "x")
 
 
 def test_what_does_not_fit_is_refused_and_left_alone():
