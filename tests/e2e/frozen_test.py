@@ -130,7 +130,7 @@ def test_a_lock_outlasts_an_outage_that_starts_before_its_watch():
     port = free_port()
     with server() as member, running(member.endpoint, "lock --ttl=60 a") as holder:
         holder.stdout.readline()
-        with running(f"127.0.0.1:{port}", "lock --ttl=60 a") as waiter:
+        with running(f"127.0.0.1:{port}", "--dial-timeout=5s lock --ttl=60 a") as waiter:
             # The transaction that queues the key reads the prefix in both branches. The third read looks for the key before it.
             relay(port, member, lambda sent: sent.count(b"\x0a\x02a/") > 2)
             check("No connection yet" in waiter.stderr.readline(), "the waiter reports the outage")
