@@ -227,9 +227,15 @@ static int keep_original(struct convert *c)
     return sync_folder(c);
 }
 
+static bool disables_auth(const struct convert *c)
+{
+    return c->source.auth_enabled && c->config->disable_auth;
+}
+
 static int place(struct convert *c)
 {
     int error = keep_original(c);
+    error = error != 0 || !disables_auth(c) ? error : convert_auth_disable(c->config, c->reason);
     FAILPOINT(convertBeforeRename);
     if (error == 0 && atomic_file_commit(-1, c->built, c->config->backend_path, ATOMIC_FILE_REPLACE) != 0) {
         error = refuse_errno(c, "cannot rename the new database");
@@ -256,10 +262,8 @@ static int run(struct convert *c)
              log_str("cluster-version", c->source.cluster_version));
     error = make(c);
     error = error != 0 ? error : check_cluster_version(c);
-    const bool disables_auth = c->source.auth_enabled && c->config->disable_auth;
-    error = error != 0 || !disables_auth ? error : convert_auth_check(c->config, &c->at, c->reason);
+    error = error != 0 || !disables_auth(c) ? error : convert_auth_check(c->config, &c->at, c->reason);
     error = error != 0 ? error : save_v2_keys(c);
-    error = error != 0 || !disables_auth ? error : convert_auth_disable(c->config, c->reason);
     error = error != 0 ? error : place(c);
     remove_built(c); /* after a success, only the lock file is left to remove */
     return error;

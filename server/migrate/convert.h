@@ -13,8 +13,8 @@
  *   5. Reopen the new file and verify all pages and checksums. Compare its position, members and version with the WAL,
  *      and reject it on a mismatch. Close the file.
  *      If etcd has v2 keys, save them to member/v2-keys.INDEX.json and log a warning (convert_v2.h).
- *      With --migrate-disable-auth, append the entry of `auth disable` to the WAL. A second one does no harm.
  *   6. link(db, db.etcd.POSITION) and sync the directory. A crash here has the same effect as in step 4.
+ *      With --migrate-disable-auth, append the entry of `auth disable` to the WAL. A second one does no harm.
  *   7. rename(db.tmp.etcd, db). After a crash here, `db` is either etcd's (as in step 4) or kedge's (done).
  *   8. Sync the directory. Only then does the member open `db` and write to it.
  *

@@ -21,10 +21,11 @@ static int note_entry(void *arg, const struct raft_entry *entry)
 
 int convert_auth_check(const struct convert_config *config, const struct convert_position *at, char **reason)
 {
-    if (at->members > 1) {
+    const uint64_t members = at->members + !at->lists_self;
+    if (members > 1) {
         *reason = mem_printf("--migrate-disable-auth requires a one-member cluster, but this cluster has %" PRIu64
                              " members: run `etcdctl auth disable` while etcd is still running",
-                             at->members);
+                             members);
         return ERR_INVALID;
     }
     const struct wal_config wal = {.fs = wal_fs_posix(), .dir = config->wal_dir};

@@ -105,6 +105,10 @@ static int look(const struct convert_backend_config *config, struct backend_read
     at->term = backend_get_number(read, BACKEND_META, "term");
     at->rows = backend_count(read, BACKEND_KEY);
     at->members = backend_count(read, BACKEND_MEMBERS);
+    char self[20];
+    struct bytes record;
+    snprintf(self, sizeof self, "%" PRIx64, config->log->metadata.node_id);
+    at->lists_self = backend_get(read, BACKEND_MEMBERS, bytes_str(self), &record) == 0;
     int error = read_version(read, at, reason);
     if (error != 0 || has_later_snapshot(config, at)) {
         return error;

@@ -15,6 +15,7 @@ struct convert_position {
     uint64_t index, term;
     uint64_t rows; /* records in the key table */
     uint64_t members;
+    bool lists_self;  /* false for a new member that has not caught up */
     char version[32]; /* storage version; "3.5.0" if absent, as etcd assumes */
 };
 
