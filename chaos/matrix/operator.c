@@ -307,11 +307,11 @@ static bool others_have_quorum(const struct round *r, struct member *m)
     return r->home != NULL && !prefers_own(r, m);
 }
 
-static bool take_cluster_flags(struct member *m)
+static bool take_cluster_flags(struct member *m, unsigned slots)
 {
     trial_note(m->trial, "operator: starts m%u with the cluster's member list", m->machine.slot);
     trial_count(m->trial, COUNT_FLAGS);
-    m->machine.flags.initial = m->machine.verdict.listed;
+    m->machine.flags.initial = slots;
     m->machine.flags.joins = true;
     member_start(m);
     return true;
@@ -328,10 +328,12 @@ static bool correct_flags(struct round *r, struct member *m)
         return true;
     }
     if (m->machine.verdict.decision.reason != START_BAD_FLAGS) {
-        return false;
+        const unsigned slots = r->home != NULL && listed_at(r->home, m) != NULL ? listed_slots(r->home) : 0;
+        return m->machine.verdict.decision.reason == START_NO_CLUSTER && (slots & ~m->machine.flags.initial) != 0 &&
+               take_cluster_flags(m, slots);
     }
     if ((m->machine.verdict.listed >> m->machine.slot & 1) != 0) {
-        return take_cluster_flags(m);
+        return take_cluster_flags(m, m->machine.verdict.listed);
     }
     return r->home != NULL && command_rejoin(r->home, m, false);
 }
@@ -377,7 +379,7 @@ static bool take_step(struct round *r, struct member *m, enum start_advice step)
     case ADVICE_REMOVE_DATABASE:
         return move_files(m, step);
     case ADVICE_JOIN_FLAGS:
-        return take_cluster_flags(m);
+        return take_cluster_flags(m, m->machine.verdict.listed);
     case ADVICE_REPLACE:
     case ADVICE_REJOIN:
         return return_to_cluster(r, m, step);

@@ -363,8 +363,9 @@ static const char *discovery_error(struct member *member, const struct start *st
             twin != NULL
                 ? twin
                 : "None of the other members in --initial-cluster responds (see the warnings above): start them first, "
-                  "or correct their addresses; if they are lost for good, restore a backup with `kedgeutl snapshot "
-                  "restore`; to bootstrap a new cluster, use --initial-cluster-state=new");
+                  "or set the flag to the names and peer URLs in `kedgectl member list`; if the whole cluster is lost "
+                  "for good, restore a backup with `kedgeutl snapshot restore`; to bootstrap a new cluster, use "
+                  "--initial-cluster-state=new");
     case START_ADDED_NOT_FOUNDER:
         return arena_printf(arena,
                             "this member was added to cluster %" PRIx64
