@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -158,9 +159,18 @@ func (s *site) corrupt(r *round, random *rand.Rand) (func() error, error) {
 	if kind == 0 && len(segments) > 2 {
 		file = segments[len(segments)-3]
 	}
-	content, err := os.ReadFile(file)
-	if errors.Is(err, os.ErrNotExist) { // the round's other half has removed it
-		return func() error { return nil }, nil
+	// The round's other half may remove or replace the file at any time.
+	heal := func() error { return nil }
+	f, err := os.OpenFile(file, os.O_RDWR, 0)
+	if errors.Is(err, os.ErrNotExist) {
+		return heal, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	content, err := io.ReadAll(f)
+	if err != nil || len(content) < 4096 {
+		return heal, err
 	}
 	changes := map[int]int{} // lengths by offset
 	if kind == 1 {
@@ -175,15 +185,10 @@ func (s *site) corrupt(r *round, random *rand.Rand) (func() error, error) {
 		}
 	}
 	say("%d corrupt places in %s of %s", len(changes), filepath.Base(file), h)
-	return func() error { return nil }, errors.Join(err, overwrite(file, changes, random))
+	return heal, overwrite(f, changes, random)
 }
 
-func overwrite(file string, changes map[int]int, random *rand.Rand) error {
-	f, err := os.OpenFile(file, os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
+func overwrite(f *os.File, changes map[int]int, random *rand.Rand) error {
 	for offset, length := range changes {
 		garbage := make([]byte, length)
 		for i := range garbage {
