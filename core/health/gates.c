@@ -41,6 +41,7 @@ struct gate gate_ready(struct arena *arena, const struct diagnosis_member *membe
     view_each(member, &view)
     {
         const char *why = why_not_caught_up(&view, member);
+        why = why == NULL && member->vitals->starting ? "does not serve clients yet" : why;
         if (why != NULL) {
             return (struct gate){.reason = arena_printf(arena, "%s %s.", member->name, why)};
         }

@@ -116,6 +116,12 @@ static bool is_catching_up(const struct cluster_view *view, const struct member_
     return lags(view, member) && member->vitals->uptime_ms > 0 && member->vitals->uptime_ms < CATCH_UP_MS;
 }
 
+/* A member serves clients only once it has applied its own first entry, however little it lags. */
+static bool is_starting(const struct cluster_view *view, const struct member_view *member)
+{
+    return member->vitals->starting && member->vitals->applied != 0 && view->leader != 0 && !member->explained;
+}
+
 static void check_lag(struct report *report)
 {
     const struct cluster_view *view = report->view;
@@ -131,6 +137,11 @@ static void check_lag(struct report *report)
                        view_printf(view, "%s %s thousands of entries behind the other members.",
                                    view_names(view, members), is_or_are(members)),
                        "kedgectl endpoint status --cluster -w table");
+    }
+    members = view_select(view, is_starting);
+    if (members.count > 0) {
+        report_transition(report, view_printf(view, "%s %s running, but not serving clients yet.",
+                                              view_names(view, members), is_or_are(members)));
     }
 }
 

@@ -430,6 +430,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->writes = report_pace(v, arena, offsetof(struct vitals_second, writes), &last.writes);
     out->syncs = report_pace(v, arena, offsetof(struct vitals_second, syncs), &last.syncs);
     out->applied_per_s = (double)(last.applied - recent->applied) / RECENT_S;
+    out->starting = !core_ready(v->core);
     out->files_missing = core_files_missing(v->core);
     out->disk_full = core_disk_full(v->core);
     out->size = kv.size_bytes;

@@ -672,6 +672,8 @@ static void test_planned_states_are_no_findings(void **state)
     m[C].vitals.uptime_ms = 60000;
     m[C].vitals.applied = 1;
     expect("", "c is catching up");
+    m[C].vitals.starting = true;
+    expect("", "c is running, but not serving clients yet.");
     lose_leader(1);
     expect("", "an election is in progress");
     m[A].vitals.leader_changes = m[A].vitals.leader_transfers = 9;
@@ -793,6 +795,8 @@ static void test_gates(void **state)
     expect_gates(false, A, false, "1 would remain: c is not answering");
     lose(C, CAUSE(NOT_LISTENING));
     expect_gates(false, C, true, "a and b would remain");
+    m[C].vitals.starting = true;
+    expect_gates(false, A, true, "b and c would remain");
     m[C].vitals.applied -= 2000;
     expect_gates(false, A, false, "c is 2000 entries behind");
     m[B].link[C].restarting = true;
