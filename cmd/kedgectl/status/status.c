@@ -25,9 +25,9 @@ const char status_about[] =
     "member. Works without a quorum. The exit status is 0 only if the cluster is healthy. The status page at\n"
     "http://MEMBER:2379/status shows the same information, and more, in a browser.\n"
     "\n"
-    "--wait exits with 0 once there is a leader, every member responds and has caught up, and no finding is critical.\n"
-    "Warnings do not block it. --safe-to-stop exits with 0 only if the other voting members form a quorum that has\n"
-    "caught up and stores a test entry. With both flags, status waits until that member is safe to stop.";
+    "--wait exits with 0 once there is a leader, every member has caught up and serves clients, and no finding is\n"
+    "critical. Warnings do not block it. --safe-to-stop exits with 0 only if the other voting members form a quorum\n"
+    "that has caught up and stores a test entry. With both flags, status waits until that member is safe to stop.";
 
 const struct cli_flag status_flags[] = {
     {"wait", 0, CLI_BOOL, "false", NULL, false, "wait until the cluster is ready, or the member is safe to stop"},
