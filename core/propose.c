@@ -236,11 +236,24 @@ static void release_lost_holds(struct core *core)
     }
 }
 
+/* etcd refuses an anonymous write only when it applies it. A large one would delay everybody else's writes until then. */
+static bool is_large_anonymous_write(const struct core *core, const struct core_request *request,
+                                     const Etcdserverpb__InternalRaftRequest *internal, size_t bytes)
+{
+    enum { CHEAP_BYTES = 1024 };
+    return bytes > CHEAP_BYTES && request->who.revision == 0 && kv_auth(core->kv)->enabled &&
+           (internal->put != NULL || internal->delete_range != NULL || internal->txn != NULL);
+}
+
+/* The checks are in etcd's order, so that a request with several faults gets etcd's error. */
 static int admit(struct core *core, struct core_request *request, const Etcdserverpb__InternalRaftRequest *internal,
                  size_t bytes)
 {
     int error = core_refusal(core);
     error = error != 0 ? error : space_admit(core, internal, bytes);
+    if (error == 0 && is_large_anonymous_write(core, request, internal, bytes)) {
+        error = ERR_USER_EMPTY;
+    }
     if (error == 0 && internal->txn != NULL) {
         error = txn_mixed_admit(core->kv, request->who, internal->txn, &request->refusal);
     }

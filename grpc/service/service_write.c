@@ -51,16 +51,6 @@ static struct bytes as_sent(const struct call *call, const Etcdserverpb__Interna
     return same ? call->encoded : (struct bytes){0};
 }
 
-/* etcd refuses an anonymous write only when it applies it. A large one would delay everybody else's writes until then,
- * so it is refused before it is proposed. One that is too large keeps etcd's error for that. */
-static bool costly_write(const struct services *services, const struct call *call,
-                         const Etcdserverpb__InternalRaftRequest *internal)
-{
-    enum { CHEAP_BYTES = 1024 };
-    return call->request_bytes > CHEAP_BYTES && call->request_bytes <= services->max_request_bytes &&
-           (internal->put != NULL || internal->delete_range != NULL || internal->txn != NULL);
-}
-
 void service_propose(struct services *services, struct call *call, Etcdserverpb__InternalRaftRequest *internal,
                      void (*after)(struct service_write *write, ProtobufCMessage *response))
 {
@@ -73,8 +63,7 @@ void service_propose(struct services *services, struct call *call, Etcdserverpb_
     write->request.owner = write;
     write->request.deferred.above_bytes = after == NULL ? BUILD_WHOLE_BYTES : 0;
     write->request.encoded = as_sent(call, internal);
-    int error = costly_write(services, call, internal) ? access_user(services, call, &write->request.who)
-                                                       : access_who(services, call, &write->request.who);
+    int error = access_who(services, call, &write->request.who);
     error = error != 0 ? error : core_propose(services->core, &write->request, internal);
     if (error != 0 && write->request.refusal != NULL) {
         call_finish(call, error_code(error), write->request.refusal);

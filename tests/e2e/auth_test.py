@@ -7,6 +7,7 @@ import subprocess
 
 import programs
 import tally
+from gateway import post
 from member import Member
 
 ROOT = "--user=root:r"
@@ -158,6 +159,28 @@ def test_a_watch_ends_with_its_permission(member):
     say(member, [ROOT], "role grant-permission both readwrite /b/a /b/m")
 
 
+def test_large_anonymous_writes(members):
+    """kedge refuses them before Raft, and etcd when it applies them. The other reasons for a refusal must still come first."""
+
+    def compare(size, error):
+        answers = [say(member, [], "put big", "v" * size) for member in members]
+        tally.expect(f"{size} bytes: {answers}", answers[0] == answers[1] and error in answers[0][1])
+
+    def raft_index():
+        return int(re.search(r'"RaftIndex" : (\d+)', say(members[0], [ROOT], "endpoint status -w fields")[1])[1])
+
+    before = raft_index()
+    compare(2000, "user name is empty")
+    tally.equal("new entries besides the login of the second status call", raft_index() - before - 1, 0)
+    compare((3 << 19) - 16, "request is too large")  # the request is within the limit, but its entry is not
+    for member in members:
+        token = post(member, "auth/authenticate", {"name": "root", "password": "r"})["token"]
+        post(member, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1}, token=token)
+    compare(2000, "database space exceeded")
+    for member in members:
+        say(member, [ROOT], "alarm disarm")
+
+
 def main():
     if not programs.is_there(programs.ETCDCTL) or not programs.is_there(programs.ETCD):
         tally.skip_all("the official programs have not been built")
@@ -170,6 +193,7 @@ def main():
         test_a_watch_ends_with_its_permission(members[0])
         say(members[1], [ROOT], "role revoke-permission both /b/a /b/m")
         say(members[1], [ROOT], "role grant-permission both readwrite /b/a /b/m")
+        test_large_anonymous_writes(members)
         test_answers_are_etcds(members)
         tally.expect("the server runs", members[0].running())
     finally:

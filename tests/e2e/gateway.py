@@ -10,10 +10,10 @@ def b64(text):
     return base64.b64encode(text.encode() if isinstance(text, str) else text).decode()
 
 
-def post(member, path, body, timeout=30):
+def post(member, path, body, timeout=30, token=None):
     """The answer to what goes to /v3/PATH; one that is refused is an HTTPError."""
-    url = f"http://{member.endpoint}/v3/{path}"
-    with urllib.request.urlopen(url, json.dumps(body).encode(), timeout=timeout) as answer:
+    request = urllib.request.Request(f"http://{member.endpoint}/v3/{path}", headers={"Authorization": token} if token else {})
+    with urllib.request.urlopen(request, json.dumps(body).encode(), timeout=timeout) as answer:
         return json.load(answer)
 
 
