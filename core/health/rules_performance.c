@@ -116,16 +116,23 @@ static bool is_catching_up(const struct cluster_view *view, const struct member_
     return lags(view, member) && member->vitals->uptime_ms > 0 && member->vitals->uptime_ms < CATCH_UP_MS;
 }
 
-/* A member serves clients only once it has applied its own first entry, however little it lags. */
+/* A member serves clients only once it has applied its own first entry, however little it lags. A finding about the
+ * member, such as a slow disk, does not tell the operator that it serves no clients. */
 static bool is_starting(const struct cluster_view *view, const struct member_view *member)
 {
-    return member->vitals->starting && member->vitals->applied != 0 && view->leader != 0 && !member->explained;
+    return member->vitals->starting && member->vitals->applied != 0 && view->leader != 0 &&
+           !is_catching_up(view, member);
 }
 
 static void check_lag(struct report *report)
 {
     const struct cluster_view *view = report->view;
-    struct member_set members = view_select(view, is_catching_up);
+    struct member_set members = view_select(view, is_starting);
+    if (members.count > 0) {
+        report_transition(report, view_printf(view, "%s %s running, but not serving clients yet.",
+                                              view_names(view, members), is_or_are(members)));
+    }
+    members = view_select(view, is_catching_up);
     if (members.count > 0) {
         mark_explained(members);
         report_transition(report, view_printf(view, "%s %s catching up after a start.", view_names(view, members),
@@ -137,11 +144,6 @@ static void check_lag(struct report *report)
                        view_printf(view, "%s %s thousands of entries behind the other members.",
                                    view_names(view, members), is_or_are(members)),
                        "kedgectl endpoint status --cluster -w table");
-    }
-    members = view_select(view, is_starting);
-    if (members.count > 0) {
-        report_transition(report, view_printf(view, "%s %s running, but not serving clients yet.",
-                                              view_names(view, members), is_or_are(members)));
     }
 }
 

@@ -674,6 +674,12 @@ static void test_planned_states_are_no_findings(void **state)
     expect("", "c is catching up");
     m[C].vitals.starting = true;
     expect("", "c is running, but not serving clients yet.");
+    m[C].vitals.starting = true;
+    m[C].syncs.ms = 4000;
+    const struct diagnosis slow = diagnose(&arena, members, count);
+    assert_int_equal(slow.note_count, 1);
+    assert_string_equal(slow.notes[0], "c is running, but not serving clients yet.");
+    expect("slow-disk/warning/c", "the disk of c");
     lose_leader(1);
     expect("", "an election is in progress");
     m[A].vitals.leader_changes = m[A].vitals.leader_transfers = 9;
