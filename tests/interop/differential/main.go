@@ -94,6 +94,7 @@ func run() int {
 	counts := tally{}
 	begin := time.Now()
 	seen := map[string]int{}
+	var differing []uint64
 	ran := 0
 	for n := range o.seeds {
 		if o.limit > 0 && time.Since(begin) > o.limit {
@@ -129,6 +130,7 @@ func run() int {
 		}
 		signature := found.signature()
 		seen[signature]++
+		differing = append(differing, seed)
 		path := filepath.Join(o.out, fmt.Sprintf("seed-%d.json", seed))
 		if o.replay != "" {
 			path = filepath.Join(o.out, "again-"+filepath.Base(o.replay))
@@ -150,11 +152,13 @@ func run() int {
 			break
 		}
 	}
-	fmt.Printf("\n%d operations over %d seeds in %.1f s, %d different findings in %d seeds\n%s",
-		counts.total(), ran, time.Since(begin).Seconds(), len(seen), sum(seen), counts)
-	if len(seen) > 0 {
+	// The verdict comes last, because the record of a suite shows only its last line.
+	fmt.Printf("\n%s%d operations over %d seeds in %.1f s, ", counts, counts.total(), ran, time.Since(begin).Seconds())
+	if len(differing) > 0 {
+		fmt.Printf("%d different findings, in seeds %v\n", len(seen), differing)
 		return 1
 	}
+	fmt.Println("no difference")
 	return 0
 }
 
@@ -200,14 +204,6 @@ func keepProgram(folder, command string) (string, error) {
 	}
 	words[0] = filepath.Join(copied, filepath.Base(path))
 	return strings.Join(words, " "), os.WriteFile(words[0], data, 0o700)
-}
-
-func sum(m map[string]int) int {
-	total := 0
-	for _, n := range m {
-		total += n
-	}
-	return total
 }
 
 // selection turns -only and -skip into a predicate.
