@@ -6,7 +6,7 @@
 #include "server/migrate/convert.h"
 #include "server/migrate/convert_backend.h"
 
-/* Checks that the member is alone in its cluster, so that it may commit an entry by itself. `at` describes the database.
+/* Checks that the member is alone in its cluster, so that it may commit an entry without peers. `at` describes the database.
  * Returns 0, or an error with a heap-allocated *reason. */
 int convert_auth_check(const struct convert_config *config, const struct convert_position *at, char **reason);
 
