@@ -87,6 +87,7 @@ static void report_conflict(struct machine *m, const struct machine *other)
         machine_note(m, "refuses m%u, which has another history", other->slot);
         machine_note_outcast(m, REPAIR_MARK_CONFLICT);
     }
+    m->dirty = true; /* a real member turns after every event, which advances the clock of an idle core */
     arena_free(&arena);
 }
 
