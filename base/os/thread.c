@@ -1,9 +1,12 @@
-/* Starts a named thread. */
+/* Starts and joins threads. */
 #include "base/os/thread.h"
 
 #include "base/log.h"
+#include "base/os/clock.h"
 #include <sched.h>
 #include <string.h>
+
+#define JOIN_POLL_NS 200000
 
 int thread_try_start(pthread_t *thread, const char *name, void *(*run)(void *arg), void *arg)
 {
@@ -22,6 +25,19 @@ void thread_start(pthread_t *thread, const char *name, void *(*run)(void *arg), 
     if (error != 0) {
         log_fatal("failed to start a thread", log_str("name", name), log_str("error", strerror(error)));
     }
+}
+
+/* Polls, because pthread_timedjoin_np follows the wall clock, and ThreadSanitizer does not see pthread_clockjoin_np as a join. */
+bool thread_join_within(pthread_t thread, uint32_t timeout_ms)
+{
+    const uint64_t until_ns = clock_monotonic_ns() + (uint64_t)timeout_ms * 1000000;
+    while (pthread_tryjoin_np(thread, NULL) != 0) {
+        if (clock_monotonic_ns() >= until_ns) {
+            return false;
+        }
+        clock_rest_ns(JOIN_POLL_NS);
+    }
+    return true;
 }
 
 void thread_set_background(void)

@@ -3,11 +3,15 @@
 #define BASE_OS_THREAD_H
 
 #include <pthread.h>
+#include <stdbool.h>
+#include <stdint.h>
 
 /* Returns 0 or an errno, for callers that can do without the thread. With `thread` NULL, the thread is detached. */
 int thread_try_start(pthread_t *thread, const char *name, void *(*run)(void *arg), void *arg);
 /* Like thread_try_start, but exits the process on failure. */
 void thread_start(pthread_t *thread, const char *name, void *(*run)(void *arg), void *arg);
+/* Joins a thread that may hang, as on a dead disk. Returns false if it has not ended in time. */
+bool thread_join_within(pthread_t thread, uint32_t timeout_ms);
 /* Sets SCHED_BATCH for a thread with long work, so that it does not preempt the threads that serve clients. */
 void thread_set_background(void);
 

@@ -3,9 +3,8 @@
 
 #include "base/check.h"
 #include "base/os/thread.h"
-#include <time.h>
 
-#define STOP_S 2
+#define STOP_MS 2000
 
 static void *run(void *arg)
 {
@@ -66,15 +65,12 @@ void backup_thread_post(struct backup_thread *thread, struct backup_job *job)
 
 bool backup_thread_stop(struct backup_thread *thread)
 {
-    struct timespec until;
     if (!thread->started) {
         return true;
     }
     loop_hook_remove(thread->loop, &thread->hook);
     mailbox_close(&thread->jobs);
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += STOP_S;
-    if (pthread_clockjoin_np(thread->thread, NULL, CLOCK_MONOTONIC, &until) != 0) {
+    if (!thread_join_within(thread->thread, STOP_MS)) {
         return false;
     }
     struct list left; /* finished jobs are dropped without their callbacks, because the process is exiting */

@@ -14,7 +14,7 @@
 #define WAITING_BYTES ((size_t)8 << 20)
 #define STUCK_MS 5000 /* a destination that accepts nothing for this long is considered stuck */
 #define AGAIN_S 1     /* delay before a failed write is retried */
-#define END_S 1
+#define END_MS 1000
 
 /* --- on the writer thread ----------------------------------------------------------------------------------------- */
 
@@ -277,7 +277,6 @@ void audit_log_reopen(struct audit_log *log)
 
 void audit_log_end(struct audit_log *log)
 {
-    struct timespec until;
     if (log->target.name == NULL) {
         return;
     }
@@ -289,9 +288,7 @@ void audit_log_end(struct audit_log *log)
     log->ending = true;
     pthread_cond_signal(&log->more);
     pthread_mutex_unlock(&log->lock);
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += END_S;
-    bool ended = pthread_timedjoin_np(log->thread, NULL, &until) == 0;
+    bool ended = thread_join_within(log->thread, END_MS);
     uint64_t lost = atomic_load(&log->lost_untold) + log->audit.unmade;
     if (!ended || lost > 0) {
         log_warn("failed to write the last lines of the audit log", log_str("audit-log", log->target.name),
