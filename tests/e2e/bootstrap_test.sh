@@ -36,6 +36,7 @@ print(next(p for p in range(13000, 19000, 10) if all(free(p + i) for i in range(
 
 # start FLAG...: a process group of its own, as a terminal gives it.
 start() {
+    : >"$folder/run" # the redirection happens in the background, so the loop could still read the previous run's output
     setsid ./bootstrap run --port="$port" --data-dir="$folder/data" "$@" >"$folder/run" 2>&1 &
     run=$!
     for _ in $(seq 300); do
