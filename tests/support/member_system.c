@@ -181,9 +181,8 @@ int __wrap_pthread_join(pthread_t id, void **result)
     return 0;
 }
 
-int __wrap_pthread_timedjoin_np(pthread_t id, void **result, const struct timespec *until)
+int __wrap_pthread_tryjoin_np(pthread_t id, void **result)
 {
-    (void)until;
     return __wrap_pthread_join(id, result);
 }
 
