@@ -23,7 +23,7 @@ struct outputs {
     atomic_bool writing;
 };
 
-static struct outputs *the_outputs;
+static struct outputs the_outputs;
 
 /* Writes only whole lines, so that rotation never splits one. */
 static void *pass_on(void *arg)
@@ -52,7 +52,7 @@ static void drain(void)
     int quiet = 0;
     for (int ms = 0; ms < PATIENCE_MS && quiet < 2; ms++) {
         int left = 1;
-        bool idle = ioctl(the_outputs->from, FIONREAD, &left) == 0 && left == 0 && !atomic_load(&the_outputs->writing);
+        bool idle = ioctl(the_outputs.from, FIONREAD, &left) == 0 && left == 0 && !atomic_load(&the_outputs.writing);
         quiet = idle ? quiet + 1 : 0;
         usleep(1000);
     }
@@ -129,17 +129,15 @@ const char *log_outputs_begin(struct config *c)
         log_output(error != NULL ? STDERR_FILENO : one);
         return error;
     }
-    struct outputs *outputs = mem_zalloc(sizeof *outputs); /* owned by the thread until the process exits */
     int ends[2];
-    error = open_files(c, outputs, &rotation);
+    error = open_files(c, &the_outputs, &rotation);
     if (error != NULL) {
         return error;
     }
     CHECK(pipe2(ends, O_CLOEXEC) == 0, "%s", address_error(errno));
     (void)fcntl(ends[1], F_SETPIPE_SZ, PIPE_BYTES); /* on failure, the default size still works */
-    outputs->from = ends[0];
-    the_outputs = outputs;
-    thread_start(NULL, "log-outputs", pass_on, outputs);
+    the_outputs.from = ends[0];
+    thread_start(NULL, "log-outputs", pass_on, &the_outputs);
     log_output(ends[1]);
     log_at_end(drain);
     return NULL;
