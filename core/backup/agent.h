@@ -104,7 +104,8 @@ struct backup_now {
     struct core_peer_call call;
     struct arena arena;
     uint64_t ask_ms, until_ms, busy_since_ms;
-    bool waiting, calling; /* it waits for a permit; a request to the leader is in flight */
+    uint64_t seen_term, seen_number; /* of the last order before the request was sent */
+    bool waiting, calling;           /* it waits for a permit; a request to the leader is in flight */
 };
 /* Asks the leader for a permit, then takes the backup on this member. Returns NULL, or why it cannot start. */
 const char *backup_now_start(struct backup_agent *agent, struct backup_now *now);

@@ -347,8 +347,10 @@ static void request_answered(struct core_peer_call *call)
     struct backup_now *now = call->owner;
     struct backup_agent *agent = now->agent;
     const Kedgepb__BackupGrant *grant = response_of(call, &kedgepb__backup_grant__descriptor, &now->arena);
+    /* If an order has overtaken the permit, this member has reported no backup, and another one may have started. */
+    const bool overtaken = now->seen_term != agent->seen_term || now->seen_number != agent->seen_number;
     now->calling = false;
-    handle_grant(now, grant != NULL ? grant->run : 0, grant != NULL ? grant->busy : 0);
+    handle_grant(now, grant != NULL && !overtaken ? grant->run : 0, grant != NULL ? grant->busy : 0);
     agent_wake(agent);
 }
 
@@ -372,6 +374,8 @@ static void ask_leader(struct backup_now *now)
     now->call = (struct core_peer_call){
         .to = status.leader, .path = BACKUP_REQUEST_PATH, .done = request_answered, .owner = now};
     now->calling = true;
+    now->seen_term = agent->seen_term;
+    now->seen_number = agent->seen_number;
     call_peer(agent, &now->call, &message, &now->arena);
 }
 

@@ -8,8 +8,9 @@
  * renews the member's permit.
  *
  * Three rules rule out a second concurrent backup:
- * - A member starts only with a permit from the leader of its own term. It aborts if that leader has not polled for
- *   BACKUP_PERMIT_MS. It gives the backup its final name only after one more poll.
+ * - A member starts only with a permit from the leader of its own term, and not if it has answered a poll since it
+ *   asked for the permit. It aborts if that leader has not polled for BACKUP_PERMIT_MS.
+ *   It gives the backup its final name only after one more poll.
  * - A leader that has not heard from the working member for BACKUP_TRUST_MS stops polling it, because a poll might
  *   still arrive and renew the permit. It considers the member dead after BACKUP_SILENT_MS, and assigns nobody else
  *   until then.
