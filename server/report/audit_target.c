@@ -29,7 +29,7 @@ bool audit_target_is_file(const struct audit_target *t)
 }
 
 /* Prefers a datagram socket, which keeps lines whole. Falls back to a stream socket if the listener is one. */
-static int open_socket(struct audit_target *t)
+static int open_socket(struct audit_target *t, bool wait)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     const char *path = t->name + strlen(SOCKET);
@@ -37,7 +37,7 @@ static int open_socket(struct audit_target *t)
     if (strlen(path) < sizeof address.sun_path) {
         memcpy(address.sun_path, path, strlen(path)); /* the rest of sun_path is already zero */
         for (int packets = 1; packets >= 0; packets--) {
-            fd = socket(AF_UNIX, (packets ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0);
+            fd = socket(AF_UNIX, (packets ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC | (wait ? 0 : SOCK_NONBLOCK), 0);
             error = connect(fd, (struct sockaddr *)&address, sizeof address) == 0 ? 0 : errno;
             t->packets = packets;
             if (error != EPROTOTYPE) {
@@ -46,6 +46,9 @@ static int open_socket(struct audit_target *t)
             close(fd);
         }
     }
+    if (error == 0 && fcntl(fd, F_SETFL, 0) != 0) { /* writes may block */
+        error = errno;
+    }
     t->fd = error == 0 ? fd : -1;
     if (error != 0 && fd >= 0) {
         close(fd);
@@ -53,17 +56,23 @@ static int open_socket(struct audit_target *t)
     return error;
 }
 
-int audit_target_open(struct audit_target *t)
+static int open_target(struct audit_target *t, bool wait)
 {
     if (strcmp(t->name, "-") == 0) {
         t->fd = STDOUT_FILENO;
         return 0;
     }
     if (is_socket(t)) {
-        return open_socket(t);
+        return open_socket(t, wait);
     }
     t->fd = open(t->name, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     return t->fd >= 0 ? 0 : errno;
+}
+
+int audit_target_open(struct audit_target *t)
+{
+    const int error = open_target(t, false);
+    return error == EAGAIN ? 0 : error;
 }
 
 void audit_target_close(struct audit_target *t)
@@ -146,7 +155,7 @@ static void lay_out(struct buffer *out, struct bytes lines, uint64_t size)
 static int find_end(struct audit_target *t, struct stat *info)
 {
     for (bool again = false;; again = true) {
-        int error = t->fd >= 0 ? 0 : audit_target_open(t);
+        int error = t->fd >= 0 ? 0 : open_target(t, true);
         if (error != 0 || fstat(t->fd, info) != 0) {
             return error != 0 ? error : errno;
         }
@@ -168,7 +177,7 @@ static int begin_anew(struct audit_target *t)
         return errno;
     }
     audit_target_close(t);
-    return audit_target_open(t);
+    return open_target(t, true);
 }
 
 static void lay_out_behind(struct audit_target *t, struct bytes lines, uint64_t size)
@@ -242,7 +251,7 @@ size_t audit_target_write(struct audit_target *t, struct bytes lines, int *error
     if (audit_target_is_file(t)) {
         return write_file(t, lines, error);
     }
-    *error = t->fd >= 0 ? 0 : audit_target_open(t);
+    *error = t->fd >= 0 ? 0 : open_target(t, true);
     if (*error != 0) {
         return 0;
     }

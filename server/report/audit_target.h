@@ -19,7 +19,7 @@ struct audit_target {
 };
 
 bool audit_target_is_file(const struct audit_target *target);
-/* Returns 0 or an errno. */
+/* Returns 0 or an errno. It does not wait for a listener whose queue is full: the first write does. */
 int audit_target_open(struct audit_target *target);
 /* The next write reopens the destination: the file may have been renamed, or the listener restarted. */
 void audit_target_close(struct audit_target *target);
