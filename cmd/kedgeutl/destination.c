@@ -3,6 +3,7 @@
 
 #include "base/text/gotext.h"
 #include "cmd/common/printable.h"
+#include "snapshot/backup/backup_bucket.h"
 #include "snapshot/s3/object_credentials.h"
 #include "snapshot/s3/object_url.h"
 #include <stdio.h>
@@ -18,7 +19,9 @@ const char *destination_connect(struct arena *arena, const char *where, struct d
                 : url.bucket == NULL ? "manifests can only be read from a directory or a bucket (s3://)"
                                      : object_credentials_chosen(&credentials);
     }
-    out->store.target = wrong == NULL ? backup_target_new(where, credentials) : NULL;
+    out->store.target = wrong != NULL                 ? NULL
+                        : object_url_is_remote(where) ? backup_bucket_new_interactive(where, credentials)
+                                                      : backup_directory_new(where);
     return wrong;
 }
 

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "base/random.h"
 #include "snapshot/s3/object_credentials.h"
 #include "snapshot/s3/object_retry.h"
@@ -17,6 +18,7 @@
 enum {
     TRIES = 10,
     TRIES_OF_A_STRANGER = 4,
+    STRANGER_MS = 15000, /* no further attempt begins after this time */
     FIRST_PAUSE_MS = 200,
     LONGEST_PAUSE_MS = 10000,
     CARRIES = 3,
@@ -55,6 +57,7 @@ struct ready {
 struct tries {
     unsigned all, carried, redirected;
     bool clock, keys;
+    uint64_t begun_ms;
 };
 
 /* --- preparing a request ------------------------------------------------------------------------------------------ */
@@ -273,7 +276,9 @@ static bool take_location(struct object_store *store)
 static bool remedied(struct object_store *store, enum object_retry remedy, struct tries *t)
 {
     uint64_t pause_ms = t->all < 6 ? (uint64_t)FIRST_PAUSE_MS << t->all : LONGEST_PAUSE_MS;
-    if (++t->all == (store->awaited && !store->answered ? TRIES_OF_A_STRANGER : TRIES) ||
+    const bool is_stranger = store->awaited && !store->answered;
+    if (++t->all == (is_stranger ? TRIES_OF_A_STRANGER : TRIES) ||
+        (is_stranger && clock_monotonic_ns() / 1000000 >= t->begun_ms + STRANGER_MS) ||
         object_http_stopped(store->http)) {
         return false;
     }
@@ -365,11 +370,11 @@ static int ask_simulated(struct object_store *store, const struct object_request
 
 int object_store_send(struct object_store *store, const struct object_request *request)
 {
-    struct tries tries = {0};
     enum object_retry remedy;
     if (store->server != NULL) {
         return ask_simulated(store, request);
     }
+    struct tries tries = {.begun_ms = clock_monotonic_ns() / 1000000};
     while (!attempt(store, request, &remedy)) {
         if (request->brief || !remedied(store, remedy, &tries)) {
             return object_http_stopped(store->http) ? ERR_STOPPED : error_of(store, request);

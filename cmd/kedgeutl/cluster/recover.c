@@ -110,7 +110,8 @@ static void compare_members(struct comparison *c)
     }
 }
 
-static const char *compare_backups(struct comparison *c)
+/* error: why the backups cannot be listed, or NULL. */
+static const char *compare_backups(struct comparison *c, const char *error)
 {
     struct arena *arena = c->site->arena;
     const struct backup_catalog *catalog = &c->destination.catalog;
@@ -118,7 +119,6 @@ static const char *compare_backups(struct comparison *c)
     if (*c->site->config.backup_dir == '\0') {
         return "none, because the configuration has no backup-dir";
     }
-    const char *error = destination_open(arena, c->site->config.backup_dir, &c->destination);
     const bool has_own = error == NULL && c->lineage != 0 && backup_catalog_lineage(catalog, c->lineage) != NULL;
     const struct backup_request request = {.lineage = has_own ? c->lineage : 0, .allow_incomplete = true};
     error = error != NULL ? error : backup_choose(arena, catalog, &request, &plan);
@@ -252,9 +252,10 @@ int commands_cluster_recover(struct cli_call *call)
     const char *error = site_open(&site, &call->arena, cli_string(call, "config-file"), cli_bool(call, "dry-run"));
     if (error == NULL) {
         site_survey(&site);
+        const char *unreadable = *site.config.backup_dir != '\0' ? site_open_backups(&site, &c.destination) : NULL;
         printf("What is left of the cluster:\n");
         compare_members(&c);
-        print_row("backups", compare_backups(&c));
+        print_row("backups", compare_backups(&c, unreadable));
         fflush(stdout);
         error = decide(call, &c);
     }

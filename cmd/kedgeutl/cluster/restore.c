@@ -89,7 +89,7 @@ static void describe_data_dir(struct cli_call *call, const char *where, struct t
 static void note_own_backups(const struct site *site, struct takeover *t)
 {
     struct destination destination;
-    const char *error = destination_open(site->arena, site->config.backup_dir, &destination);
+    const char *error = site_open_backups(site, &destination);
     if (error != NULL) {
         fprintf(stderr, "Warning: cannot see which revisions earlier restores have used: %s\n", error);
     }

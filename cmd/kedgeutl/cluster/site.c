@@ -5,7 +5,6 @@
 #include "base/os/owner.h"
 #include "base/os/read_file.h"
 #include "base/text/shell.h"
-#include "cmd/kedgeutl/destination.h"
 #include "cmd/kedgeutl/init_config.h"
 #include "core/start/peer_urls.h"
 #include "server/repair/peer_client.h"
@@ -14,6 +13,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -206,6 +206,12 @@ void site_close(struct site *site)
     config_free(&site->config);
 }
 
+const char *site_open_backups(const struct site *site, struct destination *out)
+{
+    fprintf(stderr, "Listing the backups in backup-dir...\n");
+    return destination_open(site->arena, site->config.backup_dir, out);
+}
+
 /* --- the members -------------------------------------------------------------------------------------------------- */
 
 bool site_is_self(const struct site *site, const struct kv_member *member)
@@ -254,7 +260,7 @@ static void add_urls_of_backups(const struct site *site, struct peer_urls *urls)
 {
     struct destination destination;
     const struct backup_catalog *catalog = &destination.catalog;
-    const bool is_readable = destination_open(site->arena, site->config.backup_dir, &destination) == NULL;
+    const bool is_readable = site_open_backups(site, &destination) == NULL;
     for (size_t i = 0; is_readable && i < catalog->count; i++) {
         const struct backup_manifest *newest = backup_lineage_newest_good(&catalog->lineages[i]);
         if (site_is_in_backup(site, newest) && backup_successor(catalog, &catalog->lineages[i]) == NULL) {

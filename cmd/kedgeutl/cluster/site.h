@@ -4,6 +4,7 @@
 #define CMD_KEDGEUTL_CLUSTER_SITE_H
 
 #include "cmd/kedgeutl/cluster/old_data.h"
+#include "cmd/kedgeutl/destination.h"
 #include "core/start/survey.h"
 #include "server/config/config.h"
 #include "snapshot/backup/backup_manifest.h"
@@ -34,6 +35,8 @@ struct site {
  * site_close. Returns NULL or the error. Call site_close in either case. */
 const char *site_open(struct site *site, struct arena *arena, const char *config_file, bool only_look);
 void site_close(struct site *site);
+/* destination_open for the member's backup-dir. It says what it waits for, because the destination may hang. */
+const char *site_open_backups(const struct site *site, struct destination *out);
 
 /* Asks every member that the configuration, the old data or another member names. Without old data, it also asks
  * those in the backups. */
