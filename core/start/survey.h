@@ -15,6 +15,7 @@ struct survey_reply {
     const struct kv_member *members;
     size_t member_count;
     bool untrusted; /* with a failure: the peer is running, but one side refused the other's certificate */
+    bool timed_out; /* with a failure: the peer may be running, but paused or cut off */
 
     const char *status_failure; /* why the status request failed, or NULL */
     bool has_status;            /* false for etcd, and for a kedge release without repairs */

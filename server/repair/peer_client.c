@@ -89,6 +89,7 @@ static void ask_once(const struct config *config, struct arena *arena, const str
         struct survey_reply *reply = &replies[i];
         reply->failure = read_members(&questions[i], arena, reply);
         reply->untrusted = questions[i].untrusted;
+        reply->timed_out = questions[i].timed_out;
         if (reply->failure != NULL && patient) {
             log_warn("failed to get cluster response",
                      log_str("address", arena_printf(arena, "%s/members", reply->url)),

@@ -49,6 +49,7 @@ static void on_done(struct http1_client *client, const char *failure)
     struct arena *arena = exchange->arena;
     if (failure != NULL) {
         question->untrusted = net_failure_is_of_certificate(client->failure_kind);
+        question->timed_out = client->failure_kind == NET_FAILURE_NO_RESPONSE;
         fail(exchange, failure);
         return;
     }

@@ -19,6 +19,7 @@ struct question {
     bool over;
     const char *failure; /* NULL: a complete response with status 200 */
     bool untrusted;      /* the failure is that one side refused the other's certificate */
+    bool timed_out;      /* the failure is a timeout, or an unreachable host */
     int status;          /* 0: no complete response */
     struct bytes answer;
     struct http1_header *answer_headers;

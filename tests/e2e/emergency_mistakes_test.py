@@ -5,6 +5,8 @@
 import re
 import shlex
 import shutil
+import signal
+import socket
 import sys
 from pathlib import Path
 
@@ -70,6 +72,32 @@ def test_a_refused_certificate_is_not_a_member_that_is_down(cluster, m1, _, m3):
     wait_logged(m1, "certificate signed by unknown authority")
     m1.kill()
     done(m1, "restore", f"--identity={cluster.key}")
+
+
+def test_a_restore_warns_of_members_that_are_only_paused(cluster, m1, m2, m3):
+    m1.kill()
+    for host in (m2, m3):
+        host.process.send_signal(signal.SIGSTOP)
+    said = done(m1, "restore", f"--identity={cluster.key}")
+    check(re.search("connections to m[23], m[23] timed out", said), said)
+    m3.kill()
+    said = done(m1, "recover", "--force")
+    check("timed out" not in said.partition("Recovered")[2], said)
+    m2.kill()
+
+
+def test_a_bucket_that_hangs_does_not_prevent_a_recovery(cluster, m1, *_):
+    cluster.kill()
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        bucket = f"s3://bucket/prod?endpoint=http://127.0.0.1:{silent.getsockname()[1]}"
+        settings = m1.config.read_text()
+        m1.config.write_text(settings.replace(cluster.backups, bucket))
+        m1.config.with_name("kedge.env").write_text("AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=secret\n")
+        result = m1.tool("recover", "--force", timeout=150)
+    check(result.status == 0 and "Listing the backups" in result.errors and re.search("backups +unknown", result.out), result)
+    m1.config.write_text(settings)
+    cluster.start(m1)
+    check_equal("the keys", cluster.keys(m1), ["a"])
 
 
 def test_a_member_that_has_met_its_cluster_never_bootstraps(cluster, m1, *others):

@@ -280,6 +280,28 @@ const char *takeover_run(struct site *site, struct takeover *t)
                : arena_printf(site->arena, "%s. The old data has moved to %s", error, old_dir);
 }
 
+/* A host that is lost times out too, so this is no reason to refuse. Nothing is lost until the restored member starts. */
+static void warn_of_unreachable_quorum(const struct site *site)
+{
+    size_t count, voters = 0, may_run = 0;
+    const struct kv_member *members = site_members(site, &count);
+    const char *names = "";
+    for (const struct kv_member *member = members; member < members + count; member++) {
+        const struct survey_reply *reply = site_reply_of(site, member);
+        voters += !member->learner;
+        if (reply != NULL && !member->learner && !site_is_self(site, member)) {
+            may_run += reply->failure == NULL || reply->untrusted || reply->timed_out;
+            names = reply->timed_out ? append_name(site, names, member->name) : names;
+        }
+    }
+    if (*names != '\0' && may_run > voters / 2) {
+        printf("Warning: connections to %s timed out. Members that are only paused or cut off can still form a quorum "
+               "and acknowledge writes, which they give up when they join. Make sure that they are down before you "
+               "start %s.\n",
+               names, site->config.name);
+    }
+}
+
 void takeover_print_next_steps(const struct site *site, const struct takeover *t)
 {
     const bool is_dry = t->source.dry_run;
@@ -292,11 +314,14 @@ void takeover_print_next_steps(const struct site *site, const struct takeover *t
     if (t->old_dir != NULL) {
         printf("The old data is in %s.\n", t->old_dir);
     }
+    warn_of_unreachable_quorum(site);
     printf("Next, start %s. It serves at once.\n", site->config.name);
     if (*t->others != '\0') {
-        printf("Then start %s, without running this command there. Each sets its old data aside, joins, and becomes a "
-               "voter after about ten seconds.\nIf one of them will not return, run `kedgectl member remove NAME`.\n",
-               t->others);
+        printf(
+            "Then start %s, without running this command there. Each sets its old data aside, joins, and becomes a "
+            "voter after about ten seconds.\nKeep %s running until they have joined. Without it, they can resume the "
+            "old cluster.\nIf one of them will not return, run `kedgectl member remove NAME`.\n",
+            t->others, site->config.name);
     }
     if (*t->left_out != '\0') {
         printf("Left out, because it had not finished joining: %s. Run `kedgectl member add` for it again.\n",
