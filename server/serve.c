@@ -329,7 +329,7 @@ static void open_client_ports(struct serving *serving)
     cert_expiry_start(&serving->expiry, &serving->loop, &serving->certificates, serving->peers.tls, config);
     metrics_endpoint_add(&serving->metrics, &serving->expiry.metrics);
     host_facts_start(&serving->facts, &serving->status.vitals, &serving->peers, &serving->backup, &serving->expiry,
-                     &serving->certificates);
+                     &serving->certificates, &serving->audit.audit);
     metrics_endpoint_add(&serving->metrics, &serving->facts.metrics);
     offer_metrics(serving);
     bool apart = config->listen_client_http_urls.count > 0;

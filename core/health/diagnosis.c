@@ -10,6 +10,7 @@ struct diagnosis diagnose(struct arena *arena, const struct diagnosis_member *me
     check_certificates(&report);
     check_connectivity(&report);
     check_clients(&report);
+    check_audit_logs(&report);
     check_integrity(&report);
     check_space(&report);
     check_performance(&report);

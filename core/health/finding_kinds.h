@@ -16,6 +16,7 @@
     X(CORRUPT_ALARM, "corrupt-alarm", CRITICAL, "data-corruption-corrupt-alarm")                                       \
     X(DATA_DIFFERS, "data-differs", CRITICAL, "members-have-different-data")                                           \
     X(NOSPACE_ALARM, "nospace-alarm", CRITICAL, "no-space-database-space-exceeded")                                    \
+    X(AUDIT_LOG_BLOCKED, "audit-log-blocked", CRITICAL, "audit-log-blocked")                                           \
     X(CORRUPT_FILES, "corrupt-files", CRITICAL, "corrupt-files-and-repairs")                                           \
     X(CERTIFICATE_EXPIRED, "certificate-expired", CRITICAL, "expired-certificate")                                     \
     X(CERTIFICATE_NOT_YET_VALID, "certificate-not-yet-valid", CRITICAL, "expired-certificate")                         \
@@ -47,6 +48,7 @@
     X(BACKUP_DAMAGED, "backup-damaged", WARNING, "damaged-backup")                                                     \
     X(ARCHIVE_FAILING, "wal-archive-failing", WARNING, "wal-archive-behind")                                           \
     X(ARCHIVE_LAGGING, "wal-archive-lagging", WARNING, "wal-archive-behind")                                           \
+    X(CERTIFICATE_RELOAD, "certificate-reload-failed", WARNING, "certificates-not-reloaded")                           \
     X(CERTIFICATE_EXPIRING, "certificate-expiring", WARNING, "expired-certificate")                                    \
     X(SCRUB_FAILED, "scrub-failed", WARNING, "corrupt-files-and-repairs")                                              \
     X(LEADER_UNSTABLE, "leader-unstable", WARNING, "unstable-leader")                                                  \

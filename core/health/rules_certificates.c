@@ -1,4 +1,4 @@
-/* Rules for the dates of certificates, intermediate CAs and trusted CAs. */
+/* Rules for the dates of certificates, intermediate CAs and trusted CAs, and for files that cannot be loaded. */
 #include "core/health/rules.h"
 
 #include <string.h>
@@ -130,8 +130,30 @@ static void check_dates(struct report *report, enum finding_kind kind)
             : view_printf(view, "renew %s on %s; members reload certificates without a restart", file, owner->name));
 }
 
+static bool failed_to_reload(const struct cluster_view *view, const struct member_view *member)
+{
+    (void)view;
+    return *member->vitals->certificate_error != '\0';
+}
+
+static void check_reloads(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    const struct member_set members = view_select(view, failed_to_reload);
+    if (members.count == 0) {
+        return;
+    }
+    const struct member_view *first = members.members[0];
+    report_finding(report, FINDING_CERTIFICATE_RELOAD, members,
+                   view_printf(view, "The TLS files of %s cannot be loaded, so the previous ones are in use (%s: %s).",
+                               view_names(view, members), first->name,
+                               view_escape(view, first->vitals->certificate_error)),
+                   "correct the files before any restart, because a member does not start with them");
+}
+
 void check_certificates(struct report *report)
 {
+    check_reloads(report);
     check_dates(report, FINDING_CERTIFICATE_EXPIRED);
     check_dates(report, FINDING_CERTIFICATE_NOT_YET_VALID);
     check_dates(report, FINDING_CERTIFICATE_EXPIRING);

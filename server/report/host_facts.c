@@ -45,6 +45,9 @@ static void complete(struct vitals_host *host, Kedgepb__Vitals *vitals, struct a
     trust_report(&facts->trust, vitals, arena);
     refusals_report(facts->refusals, loop_now_ms(facts->peers->member->loop), vitals, arena);
     disk_space_report(&facts->disks, vitals, arena);
+    if (facts->audit->broken != NULL) {
+        vitals->audit_error = arena_printf(arena, "%s", facts->audit->broken);
+    }
     for (size_t i = 0; i < vitals->n_links; i++) {
         if (!vitals->links[i]->reached) {
             explain_link(facts->peers, vitals->links[i], arena);
@@ -67,11 +70,12 @@ static void print_metrics(struct metrics_source *source, struct buffer *out)
 }
 
 void host_facts_start(struct host_facts *facts, struct vitals *vitals, struct peers *peers, struct backup *backup,
-                      struct cert_expiry *expiry, const struct certificates *certificates)
+                      struct cert_expiry *expiry, const struct certificates *certificates, const struct audit *audit)
 {
     *facts = (struct host_facts){.host.complete = complete,
                                  .peers = peers,
                                  .expiry = expiry,
+                                 .audit = audit,
                                  .vitals = vitals,
                                  .refusals = &certificates->refusals,
                                  .metrics.print = print_metrics};

@@ -1,11 +1,13 @@
 /* Completes a member's health stats with what only the server knows: its certificates, its backups, its free disk
- * space, which clients it refuses, why its peers cannot be reached, and the cluster's name.
+ * space, which clients it refuses, whether its audit log blocks changes, why its peers cannot be reached, and the
+ * cluster's name.
  *
  * Thread: the event loop. */
 #ifndef SERVER_REPORT_HOST_FACTS_H
 #define SERVER_REPORT_HOST_FACTS_H
 
 #include "core/health/vitals.h"
+#include "grpc/service/observe/audit.h"
 #include "server/backup/backup_report.h"
 #include "server/cluster/peers.h"
 #include "server/report/disk_space.h"
@@ -16,6 +18,7 @@ struct host_facts {
     struct vitals_host host;
     struct peers *peers;
     struct cert_expiry *expiry;
+    const struct audit *audit;
     struct backup_report_cache backups;
     const struct vitals *vitals;
     const struct refusals *refusals;
@@ -26,6 +29,6 @@ struct host_facts {
 
 /* Call after peers_start, backup_start and cert_expiry_start. */
 void host_facts_start(struct host_facts *facts, struct vitals *vitals, struct peers *peers, struct backup *backup,
-                      struct cert_expiry *expiry, const struct certificates *certificates);
+                      struct cert_expiry *expiry, const struct certificates *certificates, const struct audit *audit);
 
 #endif

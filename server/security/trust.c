@@ -103,6 +103,15 @@ static void report_clients(struct tls *tls, Kedgepb__Vitals *vitals, struct aren
     }
 }
 
+static void report_reload_error(const struct trust *trust, Kedgepb__Vitals *vitals, struct arena *arena)
+{
+    for (size_t i = 0; i < TRUST_CONTEXTS && *vitals->certificate_error == '\0'; i++) {
+        const char *error = trust->contexts[i] == NULL ? "" : tls_reload_error(trust->contexts[i], arena);
+        vitals->certificate_error = arena_alloc(arena, ESCAPE_NAME);
+        escape_text_into(vitals->certificate_error, ESCAPE_NAME, bytes_str(error)); /* protobuf needs valid UTF-8 */
+    }
+}
+
 /* A member reports its own certificate instead of its peers' connections. Those stay open after a peer has got a new
  * certificate, and come back at once when they are closed. */
 void trust_report(struct trust *trust, Kedgepb__Vitals *vitals, struct arena *arena)
@@ -121,5 +130,6 @@ void trust_report(struct trust *trust, Kedgepb__Vitals *vitals, struct arena *ar
         }
     }
     vitals->reports_old_cas = true;
+    report_reload_error(trust, vitals, arena);
     start_refresh(trust);
 }

@@ -5,6 +5,7 @@ is killed. And --audit-log-max, which bounds what the log takes."""
 import json
 import os
 import shutil
+import socket
 import subprocess
 import tempfile
 import threading
@@ -123,12 +124,19 @@ def refuses(member, path, mend, why):
     with Stubs(member) as stubs:
         check_equal("reads go on", len(stubs.kv.Range(pb.RangeRequest(key=b"first"), timeout=5).kvs), 1)
         made = stubs.kv.Range(pb.RangeRequest(key=b"first"), timeout=5).header.revision
+    status = programs.kedgectl("status", endpoints=member.endpoint)
+    check(status.status == 1 and f"cannot write its audit log ({why})" in " ".join(status.out.split()), status)
+    check_equal("alarm list", programs.kedgectl("alarm", "list", endpoints=member.endpoint).status, 0)
+    with Stubs(member) as stubs:
+        disarm = stubs.maintenance.Alarm.future(pb.AlarmRequest(action=pb.AlarmRequest.DEACTIVATE), timeout=5).exception()
+        check(disarm is not None and "changes are rejected" in disarm.details(), disarm)
     mend()
     revision = wait_for("changes are taken again", lambda: isinstance(r := put(member, "again"), int) and r)
     there = revisions(path)
     check(revision == made + 1 and revision in there, (revision, made, there[-3:]))
     check_equal("changes without a line", sorted(set(range(made, revision)) - set(there)), [])
     check("rejecting writes because the audit log is not writable" in member.output(200), member.output())
+    wait_for("the finding ends", lambda: "audit log" not in programs.kedgectl("status", endpoints=member.endpoint).out)
 
 
 def test_its_folder_is_away(folder):
@@ -173,6 +181,21 @@ def test_its_disk_is_full(folder):
     finally:
         member.close()
         subprocess.run(["umount", folder], check=False)
+
+
+def test_a_listener_with_a_full_queue_does_not_delay_the_start(folder):
+    path = os.path.join(folder, "socket")
+    with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as first:
+        listener.bind(path)
+        listener.listen(0)
+        listener.settimeout(20)
+        first.connect(path)
+        with Member(f"--audit-log=unix:{path}").start() as member:
+            check(isinstance(put(member, "waited"), int), "a put")
+            listener.accept()[0].close()
+            with listener.accept()[0] as connection:
+                connection.settimeout(20)
+                check(any("waited" in line for line in connection.makefile()), "the put's line")
 
 
 def size_of(path):

@@ -11,7 +11,7 @@ import certificates
 import programs
 import tally
 from cluster import Cluster
-from findings import overview, vitals, wait_for_finding
+from findings import kinds, overview, vitals, wait_for_finding
 from member import Member
 from tally import check, check_equal, wait_for
 
@@ -57,6 +57,27 @@ def test_peers_that_refuse_each_other(directory, stack):
     wait_for("both causes", lambda: {link.get("cause") for link in vitals(asked).get("links", [])} == {"CERTIFICATE", "NOT_LISTENING"})
     wait_for_finding(asked, "no-leader")
     wait_for("the sentence has the cause", lambda: "certificate is refused" in overview(asked)["sentence"])
+
+
+def test_tls_files_that_cannot_be_loaded(directory, stack):
+    authority = certificates.Authority(directory)
+    authority.sign("server")
+    authority.sign("next")
+    member = Member(*certificates.server_flags(authority), *QUICK, scheme="https")
+    stack.callback(member.close)
+    member.start()
+
+    def wait_for_error(text):
+        wait_for(text, lambda: text in vitals(member).get("certificate_error", ""), pause=0.1)
+        check("certificate-reload-failed" in kinds(member), overview(member).get("findings"))
+
+    os.replace(f"{directory}/next.crt", f"{directory}/server.crt")
+    wait_for_error("private key does not match public key")
+    os.unlink(f"{directory}/server.key")
+    wait_for_error("no such file or directory")
+    os.replace(f"{directory}/next.key", f"{directory}/server.key")
+    wait_for("the finding ends", lambda: "certificate-reload-failed" not in kinds(member), pause=0.1)
+    check_equal("the certificate in use", vitals(member)["certificates"][0]["subject"], "CN=next")
 
 
 def test_a_start_without_a_quorum(_, stack):

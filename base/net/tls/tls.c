@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/net/tls/tls_impl.h"
 #include "base/os/clock.h"
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -83,7 +84,7 @@ static SSL_CTX *make_context(struct tls *tls, char **reason)
 
 /* --- reloading ---------------------------------------------------------------------------------------------------- */
 
-/* Returns true if any file has changed. A missing file does not count, because it may be about to be replaced. */
+/* Returns true if any file has changed or disappeared. */
 static bool changed(struct tls *tls, struct tls_stamp *fresh)
 {
     const struct tls_options *o = &tls->options;
@@ -91,13 +92,31 @@ static bool changed(struct tls *tls, struct tls_stamp *fresh)
     bool any = false;
     for (size_t i = 0; i < TLS_FILES; i++) {
         struct stat st;
-        fresh[i] = tls->stamps[i];
+        fresh[i] = (struct tls_stamp){0};
         if (*paths[i] != '\0' && stat(paths[i], &st) == 0) {
             fresh[i] = (struct tls_stamp){st.st_ino, st.st_size, st.st_ctim};
         }
         any = any || memcmp(&fresh[i], &tls->stamps[i], sizeof fresh[i]) != 0;
     }
     return any;
+}
+
+/* Returns true if the error differs from the last one. */
+static bool set_reload_error(struct tls *tls, const char *error)
+{
+    pthread_mutex_lock(&tls->inventory_lock);
+    const bool differs = strncmp(tls->reload_error, error, sizeof tls->reload_error - 1) != 0;
+    snprintf(tls->reload_error, sizeof tls->reload_error, "%s", error);
+    pthread_mutex_unlock(&tls->inventory_lock);
+    return differs;
+}
+
+const char *tls_reload_error(struct tls *tls, struct arena *arena)
+{
+    pthread_mutex_lock(&tls->inventory_lock);
+    const char *error = arena_printf(arena, "%s", tls->reload_error);
+    pthread_mutex_unlock(&tls->inventory_lock);
+    return error;
 }
 
 static void renew(struct tls *tls)
@@ -110,18 +129,21 @@ static void renew(struct tls *tls)
     }
     tls->looked_ms = now_ms;
     if (!changed(tls, fresh)) {
+        set_reload_error(tls, "");
         return;
     }
     SSL_CTX *context = make_context(tls, &reason);
-    bool still = context == NULL && memcmp(tls->unfit, fresh, sizeof fresh) == 0;
-    if (still) {
-        log_error("failed to reload certificates; keeping the previous ones", log_str("error", reason));
-    }
-    memcpy(context != NULL || still ? tls->stamps : tls->unfit, fresh, sizeof fresh);
-    free(reason);
     if (context == NULL) {
+        /* The first failure with these files is not reported, because an update may be in progress. */
+        if (memcmp(tls->unfit, fresh, sizeof fresh) == 0 && set_reload_error(tls, reason)) {
+            log_error("failed to reload certificates; keeping the previous ones", log_str("error", reason));
+        }
+        memcpy(tls->unfit, fresh, sizeof fresh);
+        free(reason);
         return;
     }
+    memcpy(tls->stamps, fresh, sizeof fresh);
+    set_reload_error(tls, "");
     SSL_CTX_free(tls->context);
     tls->context = context;
     log_info("reloaded certificates", log_str("cert", tls->options.cert_file),

@@ -55,6 +55,9 @@ bool tls_suite_known(const char *name);
 struct tls *tls_new(const struct tls_options *options, char **reason);
 /* Reloads the files if they have changed. It blocks, so do not call it on an event loop. */
 void tls_refresh(struct tls *tls);
+/* Why the files cannot be loaded, so that the previous ones are in use; "" if they can. The text is in the arena. Never
+ * blocks on a file, so any thread may call it. */
+const char *tls_reload_error(struct tls *tls, struct arena *arena);
 
 /* Identifies a CA by its key, so that it stays the same CA when its certificate is extended. */
 struct tls_key_id {

@@ -68,6 +68,7 @@ struct tls {
     uint64_t looked_ms;
 
     pthread_mutex_t inventory_lock; /* separate from `lock`, which is held while files are read */
+    char reload_error[512];         /* guarded by inventory_lock too */
     struct tls_inventory {
         struct arena arena;
         struct tls_certificate *items;

@@ -20,8 +20,11 @@ const char *audit_method(const struct call *call)
     return slash == NULL ? call->route->path : slash + 1;
 }
 
-static bool is_reader(const char *method)
+static bool is_reader(const char *method, const ProtobufCMessage *request)
 {
+    if (request != NULL && request->descriptor == &etcdserverpb__alarm_request__descriptor) {
+        return ((const Etcdserverpb__AlarmRequest *)request)->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET;
+    }
     for (size_t i = 0; i < sizeof readers / sizeof readers[0]; i++) {
         if (strncmp(method, readers[i], strlen(readers[i])) == 0) {
             return true;
@@ -100,7 +103,7 @@ bool audit_selects_call(enum audit_level level, const struct call *call, const P
         return selects_keys(level, named);
     }
     return level == AUDIT_ALL ||
-           (level == AUDIT_DELETES ? is_removal(audit_method(call)) : !is_reader(audit_method(call)));
+           (level == AUDIT_DELETES ? is_removal(audit_method(call)) : !is_reader(audit_method(call), request));
 }
 
 bool audit_selects_write(enum audit_level level, const Etcdserverpb__InternalRaftRequest *request,
@@ -114,5 +117,5 @@ bool audit_changes(const struct audit *audit, const struct call *call, const Pro
 {
     struct audit_named named;
     return audit_selects_call(audit->level, call, request, &named) &&
-           (named.keyed ? named.writes : !is_reader(audit_method(call)));
+           (named.keyed ? named.writes : !is_reader(audit_method(call), request));
 }

@@ -412,6 +412,12 @@ static const char *cause_others(enum finding_kind kind)
         m[A].certificate[LEAF].not_after = NOW + 29 * DAY;
         m[C].certificate[INTERMEDIATE].not_after = NOW + 9 * DAY;
         return "warning/ac intermediate peer CA certificate of c (CN=issuing) expires in 9 days; 2 certificates";
+    case FINDING_CERTIFICATE_RELOAD:
+        m[A].vitals.certificate_error = m[C].vitals.certificate_error = "the key does not match";
+        return "warning/ac of a and c cannot be loaded, so the previous ones are in use (a: the key does not match).";
+    case FINDING_AUDIT_LOG_BLOCKED:
+        m[C].vitals.audit_error = "no space left on device";
+        return "critical/c Writes to c are rejected: c cannot write its audit log (no space left on device).";
     case FINDING_SLOW_WRITES:
         m[A].syncs.ms = m[B].syncs.ms = m[B].writes.ms = 400;
         return "warning/ab Writes take 400 ms: the disk of a takes 400 ms to sync; the disk of b";
