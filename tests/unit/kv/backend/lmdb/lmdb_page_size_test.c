@@ -19,8 +19,13 @@ enum { MAP_BYTES = 64 << 20 };
 
 static long machine_page;
 
-/* Not for the thread sanitizer, whose runtime asks as well before it is ready. */
-__attribute__((no_sanitize("thread"))) long ask_system(int name) __asm__("sysconf");
+/* ThreadSanitizer calls sysconf before it is ready. With no_sanitize, clang would still trace entry and exit. */
+#ifdef __clang__
+#define UNINSTRUMENTED __attribute__((disable_sanitizer_instrumentation))
+#else
+#define UNINSTRUMENTED __attribute__((no_sanitize("thread")))
+#endif
+UNINSTRUMENTED long ask_system(int name) __asm__("sysconf");
 
 long ask_system(int name)
 {
