@@ -115,7 +115,8 @@ static void find_majority(const struct core *core, struct repair_tally *tally)
     const struct peer_hashes *peers = &core->repair.hash.peers;
     for (size_t i = 0; i < peers->count && tally->majority == NULL; i++) {
         size_t voters = 0, witnesses = 0;
-        for (const struct peer_hash *peer = peers->peers; peer < peers->peers + peers->count; peer++) {
+        for (size_t k = 0; k < peers->count; k++) {
+            const struct peer_hash *peer = &peers->peers[k];
             bool counts = is_voter(core, peer->call.to) && differ_alike(core, &peers->peers[i], peer);
             voters += counts;
             witnesses += counts && is_witness(core, peer);
@@ -135,7 +136,8 @@ struct repair_tally repair_tally(const struct core *core)
     const bool votes = is_voter(core, core->config.member_id);
     struct repair_tally tally = {0};
     size_t compared_voters = votes, witnesses = 0, voting_witnesses = votes && peer_hashes_independent(core);
-    for (const struct peer_hash *peer = peers->peers; peer < peers->peers + peers->count; peer++) {
+    for (size_t i = 0; i < peers->count; i++) {
+        const struct peer_hash *peer = &peers->peers[i];
         enum repair_relation relation = repair_relation(core, peer);
         bool voter = is_voter(core, peer->call.to), same = relation == REPAIR_SAME;
         compared_voters += voter && relation != REPAIR_INCOMPARABLE;

@@ -40,7 +40,8 @@ static const struct state *state_of(const struct object *o)
 static bool has_other_half(const struct world *w, const struct object *o)
 {
     size_t stem = strcspn(o->key, ".") + 1;
-    for (const struct object *other = w->bucket.objects; other < w->bucket.objects + w->bucket.count; other++) {
+    for (size_t i = 0; i < w->bucket.count; i++) {
+        const struct object *other = &w->bucket.objects[i];
         if (other != o && strncmp(other->key, o->key, stem) == 0) {
             return true;
         }
@@ -52,7 +53,8 @@ static bool has_other_half(const struct world *w, const struct object *o)
 static const struct object *first_backup(const struct world *w, unsigned prefix, const struct incarnation *writer)
 {
     const struct object *first = NULL;
-    for (const struct object *o = w->bucket.objects; o < w->bucket.objects + w->bucket.count; o++) {
+    for (size_t i = 0; i < w->bucket.count; i++) {
+        const struct object *o = &w->bucket.objects[i];
         if (counts_in(o, prefix) && is_manifest(o) && o->writer == writer &&
             (first == NULL || o->serial < first->serial)) {
             first = o;
@@ -123,7 +125,8 @@ void check_removal(struct world *w, const struct object *o)
                    o->writer->number);
     }
     bool usable = is_manifest(o) && has_other_half(w, o); /* a segment is of no use without a backup */
-    for (const struct object *kept = w->bucket.objects; kept < w->bucket.objects + w->bucket.count; kept++) {
+    for (size_t i = 0; i < w->bucket.count; i++) {
+        const struct object *kept = &w->bucket.objects[i];
         if (kept == o || kept->key[0] != o->key[0] || !is_manifest(kept) || !has_other_half(w, kept)) {
             continue;
         }
@@ -183,7 +186,8 @@ static bool is_of_unnoticed_copy(const struct restore *r, const struct object *o
 /* The latest state includes everything that the destination holds: if two histories differ, there is no latest state. */
 static void check_latest(struct world *w, const struct restore *r)
 {
-    for (const struct object *o = w->bucket.objects; o < w->bucket.objects + w->bucket.count; o++) {
+    for (size_t i = 0; i < w->bucket.count; i++) {
+        const struct object *o = &w->bucket.objects[i];
         if (!counts_in(o, r->prefix) || (r->request.lineage != 0 && o->writer != r->source)) {
             continue;
         }
@@ -204,7 +208,8 @@ static void check_revision(struct world *w, const struct restore *r)
     if (r->result.source_revision != revision) {
         world_fail(w, "a restore to revision %" PRId64 " gave %" PRId64, revision, r->result.source_revision);
     }
-    for (const struct object *o = w->bucket.objects; o < w->bucket.objects + w->bucket.count; o++) {
+    for (size_t i = 0; i < w->bucket.count; i++) {
+        const struct object *o = &w->bucket.objects[i];
         if (r->request.lineage != 0 || r->request.backup != NULL || r->warned || !counts_in(o, r->prefix)) {
             continue;
         }
@@ -292,7 +297,8 @@ static bool is_plain_ancestor(const struct world *w, unsigned prefix, const stru
 
 bool check_is_unambiguous(struct world *w, unsigned prefix, const struct incarnation *incarnation)
 {
-    for (const struct object *o = w->bucket.objects; o < w->bucket.objects + w->bucket.count; o++) {
+    for (size_t i = 0; i < w->bucket.count; i++) {
+        const struct object *o = &w->bucket.objects[i];
         if (counts_in(o, prefix) &&
             (!is_plain_ancestor(w, prefix, o->writer, incarnation) || !history_has(incarnation, state_of(o)))) {
             return false;

@@ -23,7 +23,8 @@ void start_collect_urls(struct start *start)
 {
     const struct start_settings *settings = &start->settings;
     start->urls.own = &settings->self.peer_urls;
-    for (const struct start_member *m = settings->initial; m < settings->initial + settings->initial_count; m++) {
+    for (size_t k = 0; k < settings->initial_count; k++) {
+        const struct start_member *m = &settings->initial[k];
         for (size_t i = 0; i < m->peer_urls.count && strcmp(m->name, settings->self.name) != 0; i++) {
             peer_urls_add(&start->urls, m->peer_urls.items[i].text);
         }

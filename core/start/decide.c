@@ -199,7 +199,8 @@ static struct start_decision found(const struct start_facts *f)
 /* A replaced member's --initial-cluster may be outdated, but it must list the member's own name and peer URL. */
 static bool flags_list_self(const struct start_settings *settings)
 {
-    for (const struct start_member *m = settings->initial; m < settings->initial + settings->initial_count; m++) {
+    for (size_t i = 0; i < settings->initial_count; i++) {
+        const struct start_member *m = &settings->initial[i];
         if (strcmp(m->name, settings->self.name) == 0) {
             return url_list_has(&m->peer_urls, settings->self.peer_urls.items[0].text);
         }

@@ -50,7 +50,8 @@ uint64_t start_founder_id(const struct start_settings *settings)
 {
     struct arena arena = {0};
     uint64_t id = 0;
-    for (const struct start_member *m = settings->initial; m < settings->initial + settings->initial_count; m++) {
+    for (size_t i = 0; i < settings->initial_count; i++) {
+        const struct start_member *m = &settings->initial[i];
         id = strcmp(m->name, settings->self.name) == 0 ? founder_of(m, settings->token, &arena).id : id;
     }
     arena_free(&arena);

@@ -127,7 +127,8 @@ int start_download(struct start *start)
 {
     struct survey *survey = &start->facts.survey;
     CHECK(start->facts.files.self.node_id != 0);
-    for (struct survey_peer *peer = survey->peers; peer < survey->peers + survey->peer_count; peer++) {
+    for (size_t i = 0; i < survey->peer_count; i++) {
+        struct survey_peer *peer = &survey->peers[i];
         if (peer->kind != SURVEY_HELPER) {
             continue;
         }
@@ -178,7 +179,8 @@ static int request_replacement(struct start *start, const struct survey_asker *a
                                     twin));
     }
     struct survey survey = survey_as(start, asker);
-    for (const struct survey_peer *peer = survey.peers; peer < survey.peers + survey.peer_count; peer++) {
+    for (size_t i = 0; i < survey.peer_count; i++) {
+        const struct survey_peer *peer = &survey.peers[i];
         if (peer->heard && !survey.removed) {
             return no_help(start, START_HELP_LATER,
                            arena_printf(arena,
@@ -190,7 +192,8 @@ static int request_replacement(struct start *start, const struct survey_asker *a
     if (unmarked != 0) {
         return unmarked;
     }
-    for (struct survey_peer *peer = survey.peers; peer < survey.peers + survey.peer_count; peer++) {
+    for (size_t i = 0; i < survey.peer_count; i++) {
+        struct survey_peer *peer = &survey.peers[i];
         char *reason = NULL;
         if (peer->kind != SURVEY_HELPER) {
             continue;

@@ -20,7 +20,8 @@ const struct kv_member *survey_find(const struct kv_member *members, size_t coun
                                     const struct url_list *peer_urls)
 {
     const struct kv_member *by_url = NULL;
-    for (const struct kv_member *member = members; member < members + count; member++) {
+    for (size_t k = 0; k < count; k++) {
+        const struct kv_member *member = &members[k];
         if (member->id == id) {
             return member;
         }

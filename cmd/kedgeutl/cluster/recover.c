@@ -99,7 +99,8 @@ static void compare_members(struct comparison *c)
 {
     size_t count;
     const struct kv_member *members = site_members(c->site, &count);
-    for (const struct kv_member *member = members; member < members + count; member++) {
+    for (size_t i = 0; i < count; i++) {
+        const struct kv_member *member = &members[i];
         const struct survey_reply *reply = site_reply_of(c->site, member);
         const char *name = *member->name != '\0' ? printable(c->site->arena, member->name)
                                                  : arena_printf(c->site->arena, "%" PRIx64, member->id);

@@ -308,7 +308,8 @@ void site_survey(struct site *site)
 const struct survey_reply *site_reply_of(const struct site *site, const struct kv_member *member)
 {
     const struct survey_reply *found = NULL;
-    for (const struct survey_reply *reply = site->replies; reply < site->replies + site->reply_count; reply++) {
+    for (size_t k = 0; k < site->reply_count; k++) {
+        const struct survey_reply *reply = &site->replies[k];
         for (size_t i = 0; i < member->peer_url_count; i++) {
             if (strcmp(reply->url, member->peer_urls[i]) == 0 && (found == NULL || found->failure != NULL)) {
                 found = reply;

@@ -31,7 +31,8 @@ static const char *hidden_quorum(const struct site *site)
     for (size_t i = 0; i < count; i++) {
         voters += !members[i].learner;
     }
-    for (const struct survey_reply *reply = site->replies; reply < site->replies + site->reply_count; reply++) {
+    for (size_t i = 0; i < site->reply_count; i++) {
+        const struct survey_reply *reply = &site->replies[i];
         running += reply->failure == NULL || reply->untrusted;
         if (reply->untrusted) {
             refusals = arena_printf(site->arena, "%s\n  %s: %s", refusals, printable(site->arena, reply->url),
@@ -286,7 +287,8 @@ static void warn_of_unreachable_quorum(const struct site *site)
     size_t count, voters = 0, may_run = 0;
     const struct kv_member *members = site_members(site, &count);
     const char *names = "";
-    for (const struct kv_member *member = members; member < members + count; member++) {
+    for (size_t i = 0; i < count; i++) {
+        const struct kv_member *member = &members[i];
         const struct survey_reply *reply = site_reply_of(site, member);
         voters += !member->learner;
         if (reply != NULL && !member->learner && !site_is_self(site, member)) {
