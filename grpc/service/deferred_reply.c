@@ -11,6 +11,7 @@ struct deferred_reply {
     struct call_source source;
     struct services *services;
     struct call *call;
+    struct arena arena; /* holds the message, unless the call's arena does */
     struct kv_response *response;
     struct range_fetch *fetch; /* non-NULL while records are being read from disk */
     bool resolving;            /* the task resolves more reads in the middle of the response */
@@ -23,6 +24,7 @@ static void end(struct deferred_reply *reply)
     range_fetch_cancel(reply->fetch);
     reply->fetch = NULL;
     kv_response_end(reply->response);
+    service_free_arena(reply->services, &reply->arena);
 }
 
 static void fetched(void *owner)
@@ -106,7 +108,7 @@ static void canceled(struct call *call, int reason)
 }
 
 void deferred_reply(struct services *services, struct call *call, const ProtobufCMessage *message,
-                    const struct kv_deferred *deferred)
+                    const struct kv_deferred *deferred, struct arena *arena)
 {
     static const struct call_handler handler = {.on_cancel = canceled};
     struct deferred_reply *reply = arena_alloc(&call->arena, sizeof *reply);
@@ -117,6 +119,9 @@ void deferred_reply(struct services *services, struct call *call, const Protobuf
         .call = call,
         .response = kv_response_start(message, deferred),
     };
+    if (arena != NULL) {
+        arena_join(&reply->arena, arena);
+    }
     call->state = reply;
     call->handler = &handler;
     service_task_add(services, &reply->task);

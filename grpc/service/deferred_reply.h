@@ -4,9 +4,9 @@
 
 #include "grpc/service/services.h"
 
-/* Ends the call in a later iteration. Call it from the core's `done` callback. The message and its request must live as
- * long as the call. */
+/* Ends the call in a later iteration. Call it from the core's `done` callback. The message and its request are in
+ * call->arena or in `arena`, which may be NULL. The function takes over its memory and leaves it empty. */
 void deferred_reply(struct services *services, struct call *call, const ProtobufCMessage *message,
-                    const struct kv_deferred *deferred);
+                    const struct kv_deferred *deferred, struct arena *arena);
 
 #endif

@@ -6,29 +6,21 @@
 
 #define LONG_BYTES ((size_t)128 * 1024) /* a message in a larger arena is encoded incrementally */
 #define SLICE_FIELDS ((size_t)4000)
-#define SLICE_BLOCKS 16
 
 struct long_reply {
     struct service_task task;
-    struct call *call; /* NULL once the call has ended */
+    struct services *services;
+    struct call *call;
     struct arena arena;
     struct pb_packer *packer;
 };
 
-static void free_some(struct service_task *task)
-{
-    struct long_reply *reply = container_of(task, struct long_reply, task);
-    if (!arena_free_some(&reply->arena, SLICE_BLOCKS)) {
-        service_task_remove(&reply->task);
-        free(reply);
-    }
-}
-
 static void over(struct long_reply *reply)
 {
+    service_task_remove(&reply->task);
     pb_packer_free(reply->packer);
-    reply->call = NULL;
-    reply->task.run = free_some;
+    service_free_arena(reply->services, &reply->arena);
+    free(reply);
 }
 
 static void pack_some(struct service_task *task)
@@ -57,6 +49,7 @@ void long_reply(struct services *services, struct call *call, const ProtobufCMes
     }
     struct long_reply *reply = mem_zalloc(sizeof *reply);
     reply->task.run = pack_some;
+    reply->services = services;
     reply->call = call;
     if (arena != NULL) {
         reply->arena = *arena;

@@ -47,7 +47,7 @@ static void txn_read_done(struct core_txn_read *read, int error, Etcdserverpb__T
     if (error != 0) {
         call_fail(txn->call, error);
     } else if (read->read.deferred.first != NULL) {
-        deferred_reply(txn->services, txn->call, &response->base, &read->read.deferred);
+        deferred_reply(txn->services, txn->call, &response->base, &read->read.deferred, NULL);
     } else {
         long_reply(txn->services, txn->call, &response->base, NULL);
     }

@@ -1,6 +1,9 @@
 /* Runs long service tasks incrementally, one slice per loop iteration. */
 #include "grpc/service/services.h"
 
+#define FREE_AT_ONCE_BYTES ((size_t)128 * 1024)
+#define SLICE_BLOCKS 16
+
 void service_task_add(struct services *services, struct service_task *task)
 {
     list_push_back(&services->tasks, &task->node);
@@ -30,5 +33,16 @@ bool service_tasks_run(struct services *services)
     }
     list_splice(&now, &services->tasks); /* tasks that did not get to run go first next time */
     list_splice(&services->tasks, &now);
-    return !list_empty(&services->tasks);
+    const bool is_freeing = services->spent.blocks != NULL && arena_free_some(&services->spent, SLICE_BLOCKS);
+    return is_freeing || !list_empty(&services->tasks);
+}
+
+void service_free_arena(struct services *services, struct arena *arena)
+{
+    if (arena->total <= FREE_AT_ONCE_BYTES) {
+        arena_free(arena);
+        return;
+    }
+    arena_join(&services->spent, arena);
+    loop_again(services->loop);
 }

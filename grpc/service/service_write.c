@@ -28,8 +28,7 @@ static void written(struct core_request *request, int error, ProtobufCMessage *r
     } else if (write->after != NULL) {
         write->after(write, response);
     } else if (request->deferred.first != NULL) {
-        arena_join(&write->call->arena, request->arena);
-        deferred_reply(write->services, write->call, response, &request->deferred);
+        deferred_reply(write->services, write->call, response, &request->deferred, request->arena);
     } else if (!reply_header(write, response)) {
         long_reply(write->services, write->call, response, request->arena);
     }

@@ -92,6 +92,7 @@ void services_close(struct services *services)
 void services_free(struct services *services)
 {
     access_free(services);
+    arena_free(&services->spent);
     passwords_free(services->passwords);
     write_attribution_free(services->authors);
     trace_export_free(services->trace.to);

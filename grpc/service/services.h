@@ -52,6 +52,7 @@ struct services {
     bool serving;               /* the status that the health service last reported */
     struct list health;         /* health watchers (service_health.c) */
     struct list tasks;          /* of service_task.node */
+    struct arena spent;         /* of large responses; freed in slices */
     struct list watching;       /* watch streams with something to pull */
     struct list watches;        /* all watch streams, except those in to_reauthorize */
     struct list to_reauthorize; /* watch streams to check again after an auth change */
@@ -103,6 +104,8 @@ struct service_task {
 void service_task_add(struct services *services, struct service_task *task); /* allowed in any loop phase */
 void service_task_remove(struct service_task *task);                         /* no effect if it was not added */
 bool service_tasks_run(struct services *services);                           /* true if tasks remain */
+/* Frees an arena and leaves it empty. A large one is freed in slices, because unmapping it would block the loop. */
+void service_free_arena(struct services *services, struct arena *arena);
 
 /* Called each iteration. Cancels streams that require a leader once there has been none for a long time. */
 void service_watch_leader(struct services *services);
