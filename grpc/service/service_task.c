@@ -1,7 +1,6 @@
 /* Runs long service tasks incrementally, one slice per loop iteration. */
 #include "grpc/service/services.h"
 
-#define FREE_AT_ONCE_BYTES ((size_t)128 * 1024)
 #define SLICE_BLOCKS 16
 
 void service_task_add(struct services *services, struct service_task *task)
@@ -39,10 +38,9 @@ bool service_tasks_run(struct services *services)
 
 void service_free_arena(struct services *services, struct arena *arena)
 {
-    if (arena->total <= FREE_AT_ONCE_BYTES) {
-        arena_free(arena);
-        return;
+    /* The first slice is freed here, or many responses per iteration could outpace the one slice that follows. */
+    if (arena_free_some(arena, SLICE_BLOCKS)) {
+        arena_join(&services->spent, arena);
+        loop_again(services->loop);
     }
-    arena_join(&services->spent, arena);
-    loop_again(services->loop);
 }
