@@ -62,7 +62,10 @@ def program_of(row, side):
 
 
 def flags_of(row, side, folder):
-    return [flag.format(folder=folder) for flag in COSTS[row].get(side, [])]
+    # By default the keys stay in an uncommitted batch for 10 s, which is cheaper to read than LMDB. Enabling authentication commits
+    # that batch, so the two servers would differ in more than the token.
+    commit_soon = ["--backend-batch-interval=100ms"] if COSTS[row]["call"] == "get" else []
+    return commit_soon + [flag.format(folder=folder) for flag in COSTS[row].get(side, [])]
 
 
 def options_of(row, side, server):
