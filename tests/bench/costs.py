@@ -15,15 +15,18 @@ from server import BIN, Cluster, Server, load, load_begin, load_end
 SLICE_S = 0.025
 PAIR_S = 1.5  # of both together; there are as many in a round as --seconds says
 BEHIND_S = 0.15  # the store's commit, and lines for files, come behind the answers
+# By default the keys stay in an uncommitted batch for 10 s, which is cheaper to read than LMDB. Enabling authentication commits
+# that batch, so the two servers would differ in more than the token.
+COMMIT_SOON = ["--backend-batch-interval=100ms"]
 
 # What is measured: the kind of call, the server's flags without it and with it, the program without it, if that is another one, and
 # how long it takes to begin; "token": calls bear one. {folder} is an empty one of the server's own.
 # A row of this name in ROWS has its words and its bar.
 COSTS = {
     "users-put": {"call": "put", "token": True},
-    "users-range": {"call": "get", "token": True},
+    "users-range": {"call": "get", "token": True, "without": COMMIT_SOON, "with": COMMIT_SOON},
     "cluster-users-put": {"call": "put", "token": True, "members": 3},
-    "cluster-users-range": {"call": "get", "token": True, "members": 3},
+    "cluster-users-range": {"call": "get", "token": True, "members": 3, "without": COMMIT_SOON, "with": COMMIT_SOON},
     "notes": {"call": "put", "program": os.path.join(BIN, "bench", "unnoted")},
     "audit": {"call": "put", "with": ["--audit-log={folder}/audit"]},
     "cluster-audit": {"call": "put", "with": ["--audit-log={folder}/audit-{{name}}"], "members": 3},
@@ -62,10 +65,7 @@ def program_of(row, side):
 
 
 def flags_of(row, side, folder):
-    # By default the keys stay in an uncommitted batch for 10 s, which is cheaper to read than LMDB. Enabling authentication commits
-    # that batch, so the two servers would differ in more than the token.
-    commit_soon = ["--backend-batch-interval=100ms"] if COSTS[row]["call"] == "get" else []
-    return commit_soon + [flag.format(folder=folder) for flag in COSTS[row].get(side, [])]
+    return [flag.format(folder=folder) for flag in COSTS[row].get(side, [])]
 
 
 def options_of(row, side, server):
