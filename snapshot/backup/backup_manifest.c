@@ -271,7 +271,8 @@ static enum kv_lineage_origin origin_named(const char *name)
     return origin;
 }
 
-static void take_field(struct backup_manifest *note, const char *name, const char *value)
+/* False if the field holds text and the value is not a string. */
+static bool take_field(struct backup_manifest *note, const char *name, const char *value, bool is_string)
 {
     const struct {
         const char *name;
@@ -315,8 +316,10 @@ static void take_field(struct backup_manifest *note, const char *name, const cha
             *fields[i].natural = strtoull(value, NULL, 10);
         } else if (fields[i].id != NULL) {
             *fields[i].id = strtoull(value, NULL, 16);
-        } else {
+        } else if (is_string) {
             snprintf(fields[i].text, fields[i].room, "%s", value);
+        } else {
+            return false;
         }
     }
     if (strcmp(name, "hash") == 0) {
@@ -328,6 +331,7 @@ static void take_field(struct backup_manifest *note, const char *name, const cha
     } else if (strcmp(name, "origin") == 0) {
         note->lineage.origin = origin_named(value);
     }
+    return true;
 }
 
 /* The checksum covers the text before its own line: a flipped digit must not move a backup to another lineage, or to
@@ -356,8 +360,8 @@ bool backup_manifest_parse(struct bytes text, struct backup_manifest *out)
     *out = (struct backup_manifest){0};
     while (valid && json_next(&reader, &name, &value)) {
         const char *string = json_string(value, &arena);
-        take_field(out, name,
-                   string != NULL ? string : arena_printf(&arena, "%.*s", (int)value.len, (const char *)value.data));
+        const char *raw = arena_printf(&arena, "%.*s", (int)value.len, (const char *)value.data);
+        valid = take_field(out, name, string != NULL ? string : raw, string != NULL);
     }
     arena_free(&arena);
     return valid && backup_name_parse(out->name, &time_s) && out->revision >= 0 && out->slot_s >= 0 &&

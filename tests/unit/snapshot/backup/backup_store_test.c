@@ -160,6 +160,24 @@ static void test_a_note_reads_back_as_it_was_written(void **state)
     buffer_free(&text);
 }
 
+static bool parses_with(const char *field)
+{
+    struct backup_manifest manifest;
+    char text[128];
+    snprintf(text, sizeof text, "{\"name\": \"kedge-20261123T120000Z-r5.db\", %s}", field);
+    return backup_manifest_parse(bytes_str(text), &manifest);
+}
+
+static void test_a_text_field_of_a_manifest_must_be_a_string(void **state)
+{
+    (void)state;
+    assert_true(parses_with("\"member\": \"a\""));
+    assert_true(parses_with("\"unknown\": [\"\\u0000\"]"));
+    assert_false(parses_with("\"member\": \"a\\u0000b\""));
+    assert_false(parses_with("\"recipients\": null"));
+    assert_false(parses_with("\"damage\": [\"a\"]"));
+}
+
 static void test_no_flipped_bit_changes_what_a_manifest_says_of_its_lineage(void **state)
 {
     (void)state;
@@ -659,6 +677,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_note_reads_back_as_it_was_written),
+        cmocka_unit_test(test_a_text_field_of_a_manifest_must_be_a_string),
         cmocka_unit_test(test_no_flipped_bit_changes_what_a_manifest_says_of_its_lineage),
         cmocka_unit_test(test_only_own_names_are_backups),
         cmocka_unit_test(test_what_was_packed_can_be_read_anywhere),
