@@ -37,11 +37,11 @@ static void build(struct buffer *out, struct bytes in)
     }
 }
 
-static void go_on(const struct wal_config *config, struct wal *w, uint64_t last)
+static void go_on(const struct wal_config *config, struct wal *w, uint64_t first, uint64_t last)
 {
     struct wal_contents c;
     struct wal *again;
-    char *entries = wal_test_entries(w, last == 0 ? 1 : last);
+    char *entries = wal_test_entries(w, first);
     CHECK(strncmp(entries, "FAILED", 6) != 0, "%s", entries);
     free(entries);
     CHECK(wal_test_save(w, last + 1, INT64_MAX, "new") == 0);
@@ -69,9 +69,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memory_fs_put(m, WAL_FIRST_SEGMENT, buffer_bytes(&segment));
     int error = wal_open(&config, &w, &c, &reason);
     if (error == 0) {
-        uint64_t last = c.last_index;
+        uint64_t first = c.first_index, last = c.last_index;
         wal_contents_free(&c);
-        go_on(&config, w, last);
+        go_on(&config, w, first, last);
     } else {
         CHECK(error == ERR_CORRUPT_DATA && reason != NULL);
         CHECK(bytes_equal(memory_fs_get(m, WAL_FIRST_SEGMENT), buffer_bytes(&segment)));
