@@ -28,8 +28,11 @@ static bool parse_time(const char *text, int64_t *out_s)
     char *rest;
     long number = strtol(text, &rest, 10);
     bool days = strcmp(rest, "d") == 0;
+    if (text[0] < '0' || text[0] > '9' || number <= 0 || number > MOST || (!days && strcmp(rest, "h") != 0)) {
+        return false;
+    }
     *out_s = number * (days ? DAY_S : HOUR_S);
-    return text[0] >= '0' && text[0] <= '9' && number > 0 && number <= MOST && (days || strcmp(rest, "h") == 0);
+    return true;
 }
 
 static const char *take_parameter(struct arena *arena, const char *name, const char *value, struct object_url *out)

@@ -74,6 +74,7 @@ static void test_what_is_wrong_is_said(void **state)
         {"s3://backups/x?region", "has no value"},
         {"s3://backups/x?lock=30", "such as 30d"},
         {"s3://backups/x?lock=-1d", "such as 30d"},
+        {"s3://backups/x?lock=99999999999999999999h", "such as 30d"},
         {"s3://backups/x?path-style=yes", "1 or 0"},
         {"s3://backups/x?kms-key=a", "needs sse=aws:kms"},
         {"s3://backups/x?region=a%0d%0aX:b", "letters, digits"},
