@@ -8,10 +8,11 @@
 #include "grpc/gateway/json.h"
 #include <stdlib.h>
 
-#define SLICE_BYTES ((size_t)32 * 1024)
+/* A slice can hold thousands of tiny messages, each of which becomes a JSON object. source->read accepts at most
+ * 16 KiB (call.h). */
+#define SLICE_BYTES ((size_t)8 * 1024)
 /* A response is aborted if the client reads nothing for this long, to release its pin (architecture.md, "pin"). */
 #define STALL_MS 30000
-#define READ_BYTES ((size_t)16 * 1024) /* the largest cap that source->read accepts (call.h) */
 
 /* One level of nesting: the response itself, or a large field that is being printed piece by piece. */
 struct level {
@@ -250,7 +251,7 @@ static ssize_t read_slice(struct gateway_stream *s)
 {
     size_t from = s->encoded.len;
     while (s->encoded.len < from + SLICE_BYTES && s->left > 0) {
-        size_t cap = s->left < READ_BYTES ? (size_t)s->left : READ_BYTES;
+        size_t cap = s->left < SLICE_BYTES ? (size_t)s->left : SLICE_BYTES;
         ssize_t n = s->source->read(s->source, buffer_reserve(&s->encoded, cap), cap);
         if (n < 0) {
             return n;
