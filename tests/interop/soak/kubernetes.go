@@ -19,6 +19,10 @@ import (
 
 const loadPrefix = "/load/"
 
+// compactionInterval must exceed the time for which a round holds a watch back. It must also be short, because kube-apiserver first
+// compacts two intervals after it starts, and each restore and CA rotation restarts it.
+const compactionInterval = 90 * time.Second
+
 // kubernetes is a real kube-apiserver with a client, and the load of kedgectl check kubernetes.
 type kubernetes struct {
 	site     *site
@@ -55,7 +59,7 @@ func (k *kubernetes) start(h *history.History) error {
 	return s.until("kube-apiserver", patience, func() error {
 		k.server.Stop()
 		return k.server.Start(s.ctx, nodes(s.members()[:3]), "--etcd-cafile="+s.path("client/ca.crt"), "--etcd-certfile="+s.path("client/client.crt"),
-			"--etcd-keyfile="+s.path("client/client.key"), "--etcd-compaction-interval=3m")
+			"--etcd-keyfile="+s.path("client/client.key"), "--etcd-compaction-interval="+compactionInterval.String())
 	})
 }
 

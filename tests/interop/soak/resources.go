@@ -48,14 +48,20 @@ func (s *site) takeSample() error {
 	return errors.Join(statusError, listError, scanError)
 }
 
-// minimumForResources lets the history reach its steady size several times: it is compacted every three minutes.
+// minimumForResources lets the history reach its steady size several times.
 const minimumForResources = 40 * time.Minute
+
+const compactedRounds = "rounds with a compaction"
 
 func (s *site) checkResources() (err error) {
 	total := time.Since(s.started)
 	if total < minimumForResources {
 		say("the run is too short to tell whether resources level off")
 		return nil
+	}
+	// With fewer compactions, the peaks would measure only the longest gap between two of them.
+	if count := s.counts.get(compactedRounds); count < int(total/(5*time.Minute)) {
+		err = fmt.Errorf("only %d rounds had a compaction", count)
 	}
 	for i, resource := range resources {
 		var peaks [4]float64

@@ -33,6 +33,8 @@ type site struct {
 	cancel   context.CancelFunc
 	cleanups []func()
 
+	compacted int64 // the highest compact revision that a round has ended with
+
 	mu      sync.Mutex
 	hosts   []*host // the members, oldest first
 	lineage string  // as the members last reported it

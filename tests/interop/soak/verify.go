@@ -85,6 +85,10 @@ func (s *site) compareBackup(atLeast int64) error {
 		return fmt.Errorf("the cluster is compacted at revision %d, and the archive at %d", live.CompactRevision, restored.CompactRevision)
 	}
 	s.counts.add("restores that were compared with the live hash", 1)
+	if live.CompactRevision > s.compacted {
+		s.compacted = live.CompactRevision
+		s.counts.add(compactedRounds, 1)
+	}
 	if live.Hash != restored.Hash {
 		s.failures.add("revision %d has the hash %d in the cluster, but %d in its backup", restored.HashRevision, live.Hash, restored.Hash)
 	}
