@@ -19,10 +19,6 @@ import (
 
 const loadPrefix = "/load/"
 
-// compactionInterval must exceed the time for which a round holds a watch back. It must also be short, because kube-apiserver first
-// compacts two intervals after it starts, and each restore and CA rotation restarts it.
-const compactionInterval = 90 * time.Second
-
 // kubernetes is a real kube-apiserver with a client, and the load of kedgectl check kubernetes.
 type kubernetes struct {
 	site     *site

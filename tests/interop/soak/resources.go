@@ -6,16 +6,25 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 )
 
-// A resource levels off if its peak in the last quarter of the run is within a quarter of the earlier peak, plus slack.
+// A resource levels off if its level in the last quarter of the run is at most 25% above the highest earlier one, plus slack.
 var resources = [...]struct {
 	name  string
+	level func([]float64) float64
 	slack float64
-}{{"anonymous memory, MB", 5}, {"file descriptors", 10}, {"data directory, MB", 10}, {"bucket, MB", 20}}
+}{
+	{"median of anonymous memory, MB", median, 5}, // the peak depends on whether a sample happens to fall into a backup
+	{"peak of file descriptors", slices.Max[[]float64], 10},
+	{"peak of the data directory, MB", slices.Max[[]float64], 10},
+	{"peak of the bucket, MB", slices.Max[[]float64], 20},
+}
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 // A sample is what the oldest member and the bucket use between two rounds.
 type sample struct {
@@ -51,27 +60,28 @@ func (s *site) takeSample() error {
 // minimumForResources lets the history reach its steady size several times.
 const minimumForResources = 40 * time.Minute
 
-const compactedRounds = "rounds with a compaction"
-
 func (s *site) checkResources() (err error) {
 	total := time.Since(s.started)
 	if total < minimumForResources {
 		say("the run is too short to tell whether resources level off")
 		return nil
 	}
-	// With fewer compactions, the peaks would measure only the longest gap between two of them.
-	if count := s.counts.get(compactedRounds); count < int(total/(5*time.Minute)) {
-		err = fmt.Errorf("only %d rounds had a compaction", count)
-	}
 	for i, resource := range resources {
-		var peaks [4]float64
+		var quarters [4][]float64
 		for _, sample := range s.samples {
 			quarter := 4 * sample.elapsed / total
-			peaks[quarter] = max(peaks[quarter], sample.values[i])
+			quarters[quarter] = append(quarters[quarter], sample.values[i])
 		}
-		say("%s: the peaks of the four quarters are %.0f", resource.name, peaks)
-		if peaks[3] > 1.25*max(peaks[0], peaks[1], peaks[2])+resource.slack {
-			err = errors.Join(err, fmt.Errorf("%s does not level off: %.0f", resource.name, peaks))
+		var levels [4]float64
+		for quarter, values := range quarters {
+			if len(values) == 0 {
+				return fmt.Errorf("no round ended in quarter %d of the run", quarter+1)
+			}
+			levels[quarter] = resource.level(values)
+		}
+		say("%s, by quarter: %.0f", resource.name, levels)
+		if levels[3] > 1.25*slices.Max(levels[:3])+resource.slack {
+			err = errors.Join(err, fmt.Errorf("%s does not level off: %.0f", resource.name, levels))
 		}
 	}
 	return err

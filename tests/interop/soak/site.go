@@ -33,7 +33,7 @@ type site struct {
 	cancel   context.CancelFunc
 	cleanups []func()
 
-	compacted int64 // the highest compact revision that a round has ended with
+	roundEnds []roundEnd // those that limitHistory has not compacted yet
 
 	mu      sync.Mutex
 	hosts   []*host // the members, oldest first

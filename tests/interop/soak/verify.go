@@ -56,7 +56,8 @@ func (s *site) verify() error {
 	if err != nil {
 		return err
 	}
-	return s.until("a restore to the live hash", time.Minute, func() error { return s.compareBackup(revision - 1000) })
+	return errors.Join(s.until("a restore to the live hash", time.Minute, func() error { return s.compareBackup(revision - 1000) }),
+		s.limitHistory(revision))
 }
 
 // compareBackup restores the last backup with its archive, which must reach a revision.
@@ -85,10 +86,6 @@ func (s *site) compareBackup(atLeast int64) error {
 		return fmt.Errorf("the cluster is compacted at revision %d, and the archive at %d", live.CompactRevision, restored.CompactRevision)
 	}
 	s.counts.add("restores that were compared with the live hash", 1)
-	if live.CompactRevision > s.compacted {
-		s.compacted = live.CompactRevision
-		s.counts.add(compactedRounds, 1)
-	}
 	if live.Hash != restored.Hash {
 		s.failures.add("revision %d has the hash %d in the cluster, but %d in its backup", restored.HashRevision, live.Hash, restored.Hash)
 	}
