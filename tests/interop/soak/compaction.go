@@ -11,18 +11,14 @@ import (
 // compactionInterval is kube-apiserver's. It must exceed the time for which a round holds a watch back.
 const compactionInterval = 90 * time.Second
 
-type roundEnd struct {
-	time     time.Time
-	revision int64
-}
-
 // limitHistory compacts what kube-apiserver should have compacted by now. kube-apiserver skips an interval after each restart and each
 // failed attempt. A database file does not shrink, so disk use would otherwise measure only the longest gap between compactions.
-func (s *site) limitHistory(revision int64) error {
-	s.roundEnds = append(s.roundEnds, roundEnd{time.Now(), revision})
+func (s *site) limitHistory() error {
 	var overdue int64
-	for time.Since(s.roundEnds[0].time) > 2*compactionInterval {
-		overdue, s.roundEnds = s.roundEnds[0].revision, s.roundEnds[1:]
+	for _, sample := range s.samples {
+		if time.Since(s.started)-sample.elapsed > 2*compactionInterval {
+			overdue = sample.revision
+		}
 	}
 	if overdue == 0 {
 		return nil

@@ -28,8 +28,9 @@ func median(values []float64) float64 { return slices.Sorted(slices.Values(value
 
 // A sample is what the oldest member and the bucket use between two rounds.
 type sample struct {
-	elapsed time.Duration
-	values  [len(resources)]float64
+	elapsed  time.Duration
+	revision int64
+	values   [len(resources)]float64
 }
 
 func diskUse(directory string) (megabytes float64) {
@@ -44,7 +45,7 @@ func diskUse(directory string) (megabytes float64) {
 	return megabytes
 }
 
-func (s *site) takeSample() error {
+func (s *site) takeSample(revision int64) error {
 	h := s.members()[0]
 	status, statusError := os.ReadFile(fmt.Sprintf("/proc/%d/status", h.Pid()))
 	descriptors, listError := os.ReadDir(fmt.Sprintf("/proc/%d/fd", h.Pid()))
@@ -52,7 +53,7 @@ func (s *site) takeSample() error {
 	var kilobytes float64
 	_, scanError := fmt.Sscan(rest, &kilobytes)
 	values := [...]float64{kilobytes * 1024 / 1e6, float64(len(descriptors)), diskUse(h.Data()), diskUse(s.bucket.directory)}
-	s.samples = append(s.samples, sample{time.Since(s.started), values})
+	s.samples = append(s.samples, sample{time.Since(s.started), revision, values})
 	say("%s uses %.0f MB of memory, %.0f descriptors and %.0f MB of disk; the bucket has %.0f MB", h, values[0], values[1], values[2], values[3])
 	return errors.Join(statusError, listError, scanError)
 }

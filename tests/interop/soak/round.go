@@ -145,7 +145,8 @@ func (s *site) play(r *round) error {
 	}
 	s.round.Store(nil)
 	s.sleep(calmTime)
-	return errors.Join(s.verify(), s.takeSample())
+	revision, err := s.verify()
+	return errors.Join(err, s.limitHistory(), s.takeSample(revision))
 }
 
 func (s *site) suffer(r *round, f *fault, random *rand.Rand, delay, length time.Duration) error {

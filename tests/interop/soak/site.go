@@ -33,8 +33,6 @@ type site struct {
 	cancel   context.CancelFunc
 	cleanups []func()
 
-	roundEnds []roundEnd // those that limitHistory has not compacted yet
-
 	mu      sync.Mutex
 	hosts   []*host // the members, oldest first
 	lineage string  // as the members last reported it

@@ -50,14 +50,13 @@ func (s *site) recover(r *round) error {
 	return errors.Join(err, s.clients.kubernetes.checkCache(), s.noteLineage())
 }
 
-// verify compares the members with each other and with their backups.
-func (s *site) verify() error {
+// verify compares the members with each other and with their backups. It returns the revision that the members agreed on.
+func (s *site) verify() (int64, error) {
 	_, revision, err := s.cluster.SameHash(s.ctx, time.Minute)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return errors.Join(s.until("a restore to the live hash", time.Minute, func() error { return s.compareBackup(revision - 1000) }),
-		s.limitHistory(revision))
+	return revision, s.until("a restore to the live hash", time.Minute, func() error { return s.compareBackup(revision - 1000) })
 }
 
 // compareBackup restores the last backup with its archive, which must reach a revision.
