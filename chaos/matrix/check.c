@@ -85,6 +85,27 @@ static uint64_t without_excused(struct trial *t, uint64_t missing)
     return missing & ~write_bit(WRITE_ALTERED);
 }
 
+/* A member that takes its database for intact purges its WAL as usual. What it has when it learns better must last. */
+void check_excuse_purge(struct member *m)
+{
+    struct trial *t = m->trial;
+    if (!m->unaware || m->machine.volume.fault == BACKEND_LATENT) {
+        return;
+    }
+    m->unaware = false;
+    uint64_t purged = member_runs(m) ? m->held & ~member_holds(m) : 0;
+    m->held &= ~purged;
+    each_member(other, t)
+    {
+        purged &= ~other->held;
+    }
+    if (purged != 0) {
+        trial_note(t, "the writes %#" PRIx64 " were purged before the corruption was noticed", purged);
+        trial_count(t, COUNT_LIMIT_PURGED);
+        t->required &= ~purged;
+    }
+}
+
 /* --- check 1 ------------------------------------------------------------------------------------------------------ */
 
 bool check_message(struct machine *from, struct machine *to, const struct raft_message *message)

@@ -86,6 +86,7 @@ static void tick_member(struct member *m, bool is_new_second)
         m->scrub_ms = HOST_NEVER;
         machine_scrub(&m->machine);
     }
+    check_excuse_purge(m);
     machine_tick(&m->machine);
     if (member_runs(m) && is_new_second) {
         vitals_second(&m->vitals);

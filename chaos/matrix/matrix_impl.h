@@ -73,6 +73,7 @@ struct cell_options cell_options(const struct cell *cell, struct random *random)
     X(LIMIT_UNCOMPARED, NULL, "kept a wrong value that no comparison looked for")                                      \
     X(LIMIT_MAJORITY, NULL, "had a majority that was wrong in the same way")                                           \
     X(LIMIT_ONLY_SOURCE, NULL, "had the right value only on members that needed a copy")                               \
+    X(LIMIT_PURGED, NULL, "purged the only intact copy from a WAL while the corruption was unnoticed")                 \
     X(REBASE, "members", "rebased a WAL")                                                                              \
     X(DOWNLOAD, NULL, "downloaded a database")                                                                         \
     X(REPLAY, NULL, "replayed a WAL")                                                                                  \
@@ -128,6 +129,8 @@ struct member {
     bool forgot;       /* its WAL lacks entries that it acknowledged under its present ID */
     bool stopped;      /* by the operator, or lost: the supervisor does not start it */
     bool serves;       /* linearizable reads, at the last probe */
+    bool unaware;      /* its database has been corrupt from the start, and nothing has read the corrupt part yet */
+    uint64_t held;     /* the writes that its files had at the start, except those that it purged while unaware */
     uint64_t scrub_ms, full_until_ms;
     struct vitals vitals;
     struct vitals_host vitals_host;
@@ -256,7 +259,8 @@ size_t voter_count(const struct member *lister);
 /* check.c */
 bool check_message(struct machine *from, struct machine *to, const struct raft_message *message);
 void check_restart(struct member *m);
-void check_settled(struct trial *t); /* checks 1 and 3; probes */
+void check_excuse_purge(struct member *m); /* after each step of the member */
+void check_settled(struct trial *t);       /* checks 1 and 3; probes */
 void check_nothing_destroyed(struct trial *t);
 void check_outcome(struct trial *t);
 

@@ -137,9 +137,10 @@ static void set_up(struct trial *t)
     each_member(m, t)
     {
         member_give_state(m, t->cell.states[m->machine.slot]);
-        const uint64_t held = member_holds(m);
-        t->required |= held;
-        trial_note(t, "m%u holds the writes %#" PRIx64, m->machine.slot, held);
+        m->unaware = m->machine.volume.fault == BACKEND_LATENT;
+        m->held = member_holds(m);
+        t->required |= m->held;
+        trial_note(t, "m%u holds the writes %#" PRIx64, m->machine.slot, m->held);
     }
 }
 
