@@ -143,7 +143,9 @@ static void yield_if_younger(struct core *core, const Kedgepb__History *other)
         repair_lost_log_report(
             core, CORE_DAMAGE_DIVERGED,
             arena_printf(
-                &arena, "a later restore has replaced this member's: member %s at %s is the only voter of that cluster",
+                &arena,
+                "a later restore has replaced this member's, and lacks any write that this member has accepted "
+                "since: member %s at %s is the only voter of that cluster",
                 other->name, other->peer_urls));
     } else if (may_yield && yields_to(own, other)) {
         repair_lost_log_report(
