@@ -233,6 +233,8 @@ static void apply_marks(struct start *start)
     const unsigned marks = binding_marks(start);
     const bool empty = !files->has_wal && files->damage == START_INTACT;
     const bool removed = start->kv != NULL && kv_member_removed(start->kv, files->self.node_id);
+    /* The cluster that it was joining may be gone. Another one then neither contacts it nor knows its ID as removed. */
+    const bool still_joining = files->has_wal && start->contents.last_index == 0 && !start->joined;
     const bool may_rejoin = start->settings.self_heal != SELF_HEAL_OFF && !start_forces(&start->settings, files->marks);
     if ((marks & (REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED)) != 0 ||
         (empty && (marks & (REPAIR_MARK_JOINING | REPAIR_MARK_ASKED)) != 0)) {
@@ -244,7 +246,8 @@ static void apply_marks(struct start *start)
     } else if (empty) {
         found(start, START_EMPTY, mem_strdup("the data directory is empty"));
     } else if (files->damage == START_INTACT && may_rejoin &&
-               (removed || files->apart || (marks & (REPAIR_MARK_REMOVED | REPAIR_MARK_CONFLICT)) != 0)) {
+               (removed || still_joining || files->apart ||
+                (marks & (REPAIR_MARK_REMOVED | REPAIR_MARK_CONFLICT)) != 0)) {
         found(start, START_OUTCAST, mem_strdup(REPAIR_CAUSE_PLANNED));
     }
 }

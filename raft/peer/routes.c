@@ -36,6 +36,16 @@ static bool stream_path(struct bytes path, enum stream_kind *kind, struct bytes 
     return false;
 }
 
+static void log_other_id(struct peer_transport *t, uint64_t from, uint64_t to)
+{
+    if (peer_may_log_refusal(t)) {
+        log_warn("a peer expects another member ID at this peer URL", log_hex("local-member-id", t->config.member_id),
+                 log_hex("remote-peer-id", from), log_hex("expected-member-id", to),
+                 log_str("advice", "after a restore or `kedgectl member replace`, restart this member, and it joins; "
+                                   "otherwise check the peer URLs in `kedgectl member list`"));
+    }
+}
+
 /* Returns the member that requests the stream, or NULL after responding with a refusal. */
 static struct peer *requesting_member(struct peer_transport *t, struct http1_request *request, struct bytes from)
 {
@@ -48,13 +58,17 @@ static struct peer *requesting_member(struct peer_transport *t, struct http1_req
         http1_error(request, 410, "removed member");
         return NULL;
     }
+    const bool has_recipient = peer_hexadecimal(http1_header(request, "x-raft-to"), &to);
+    if (has_recipient && to != t->config.member_id) {
+        log_other_id(t, id, to);
+    }
     struct peer *peer = peer_find(t, id);
     if (peer == NULL || peer->remote) {
         add_unknown_sender(t, request);
         http1_error(request, 404, "error sender not found");
         return NULL;
     }
-    if (!peer_hexadecimal(http1_header(request, "x-raft-to"), &to) || to != t->config.member_id) {
+    if (!has_recipient || to != t->config.member_id) {
         http1_error(request, 412, "to field mismatch");
         return NULL;
     }

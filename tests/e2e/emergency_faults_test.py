@@ -14,6 +14,7 @@ import tally
 import versitygw
 from emergency_test import done, refused
 from init_cluster import InitCluster
+from ports import free_port
 from programs import environment, skip_without_failpoints
 from tally import check, check_equal, wait_for
 
@@ -144,6 +145,27 @@ def test_the_later_of_two_recoveries_wins(cluster, m1, m2, m3):
     m3.begin()
     cluster.wait_joined(m2, m3, voters=True)
     supervise(cluster, ["a", "b"])
+
+
+@with_cluster()
+def test_a_member_that_was_joining_an_abandoned_recovery_joins_the_later_one(cluster, m1, m2, m3):
+    cluster.kill()
+    os.rename(cluster.backups, f"{cluster.backups}.unmounted")
+    done(m1, "recover", "--force")
+    cluster.start(m1)
+    settings = m3.config.read_text()
+    m3.config.write_text(re.sub(r"(listen-peer-urls: .*:)\d+", rf"\g<1>{free_port()}", settings))  # so that no snapshot reaches it
+    m3.begin()
+    wait_for("m3 to join m1", lambda: "starting local member" in m3.output(1000).partition("joining the cluster as a learner")[2])
+    cluster.kill()
+    m3.config.write_text(settings)
+    m3.begin()
+    done(m2, "recover", "--force")
+    cluster.start(m2)
+    wait_for("advice in the log of m3", lambda: "restart this member" in m3.output(1000), seconds=20)
+    m3.stop()
+    cluster.start(m3)
+    check_equal("the keys of m3", cluster.keys(m3), ["a"])
 
 
 @with_cluster()
