@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 const struct cli_flag commands_cluster_recover_flags[] = {
-    SITE_CONFIG_FLAG,
+    SITE_CONFIG_FLAGS,
     {"dry-run", 0, CLI_BOOL, "false", NULL, false,
      "only compare the survivors and the backups; the member may be running"},
     {"force", 0, CLI_BOOL, "false", NULL, false, "use this member's data although there is a better choice"},
@@ -250,7 +250,7 @@ int commands_cluster_recover(struct cli_call *call)
         return cli_fail(CLI_BAD_ARGS, "recover takes no arguments; --config-file names the member's configuration");
     }
     log_configure(LOG_ERROR, LOG_CONSOLE_SECONDS);
-    const char *error = site_open(&site, &call->arena, cli_string(call, "config-file"), cli_bool(call, "dry-run"));
+    const char *error = site_open(&site, call, cli_bool(call, "dry-run"));
     if (error == NULL) {
         site_survey(&site);
         const char *unreadable = *site.config.backup_dir != '\0' ? site_open_backups(&site, &c.destination) : NULL;

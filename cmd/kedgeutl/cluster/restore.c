@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 const struct cli_flag commands_cluster_restore_flags[] = {
-    SITE_CONFIG_FLAG,
+    SITE_CONFIG_FLAGS,
     RESTORE_POINT_FLAGS,
     IDENTITY_FLAG,
     {"dry-run", 0, CLI_BOOL, "false", NULL, false, "read and verify everything, but change nothing"},
@@ -35,10 +35,9 @@ static void print_better_undo(const struct site *site, const char *where, const 
         return;
     }
     printf("That returns to this member's old data, which ends before the backups (revision %" PRId64 ").\n"
-           "To keep their later writes, run this instead: kedgeutl restore --config-file %s --lineage %" PRIx64
-           "%s %s\n",
-           own->end.revision, shell_quote(site->arena, site->config_file), old->lineage,
-           past->keys != NULL ? " --identity KEY_FILE" : "", shell_quote(site->arena, where));
+           "To keep their later writes, run this instead: kedgeutl restore%s --lineage %" PRIx64 "%s %s\n",
+           own->end.revision, site->config_flags, old->lineage, past->keys != NULL ? " --identity KEY_FILE" : "",
+           shell_quote(site->arena, where));
 }
 
 static void print_loss(const struct site *site, const char *where, const struct restore_point *past,
@@ -67,9 +66,8 @@ static void print_loss(const struct site *site, const char *where, const struct 
     } else if (t->old_dir != NULL) {
         const char *wal =
             arena_printf(site->arena, "%s%s", site->config.wal_dir, t->old_dir + strlen(site->config.data_dir));
-        printf("To undo the restore, stop all members and run: kedgeutl restore --config-file %s %s%s%s\n",
-               shell_quote(site->arena, site->config_file), shell_quote(site->arena, t->old_dir),
-               *site->config.wal_dir != '\0' ? " --source-wal-dir " : "",
+        printf("To undo the restore, stop all members and run: kedgeutl restore%s %s%s%s\n", site->config_flags,
+               shell_quote(site->arena, t->old_dir), *site->config.wal_dir != '\0' ? " --source-wal-dir " : "",
                *site->config.wal_dir != '\0' ? shell_quote(site->arena, wal) : "");
         print_better_undo(site, where, past);
     }
@@ -134,7 +132,7 @@ static int restore_site(struct cli_call *call, struct site *site)
     struct restore_point past = {0};
     if (*where == '\0') {
         return cli_fail(CLI_ERROR, "%s has no backup-dir. Name a destination or a snapshot: kedgeutl restore SOURCE",
-                        site->config_file);
+                        site->config_source);
     }
     if (cli_given(call, "at") && *cli_string(call, "at") == '\0') {
         return cli_fail(CLI_BAD_ARGS, "--at is empty. Pass a time, or omit the flag for the latest state");
@@ -169,7 +167,7 @@ int commands_cluster_restore(struct cli_call *call)
         return cli_fail(CLI_BAD_ARGS, "restore takes at most one argument: a backup destination or a snapshot");
     }
     log_configure(LOG_ERROR, LOG_CONSOLE_SECONDS);
-    const char *error = site_open(&site, &call->arena, cli_string(call, "config-file"), cli_bool(call, "dry-run"));
+    const char *error = site_open(&site, call, cli_bool(call, "dry-run"));
     const int status = error != NULL ? cli_fail(CLI_ERROR, "%s", error) : restore_site(call, &site);
     site_close(&site);
     return status;

@@ -1,123 +1,21 @@
-/* Reads a member's configuration and old data, and asks the other members for their state. */
+/* Reads a member's old data, and asks the other members for their state. */
 #include "cmd/kedgeutl/cluster/site.h"
 
 #include "base/os/dir.h"
 #include "base/os/owner.h"
-#include "base/os/read_file.h"
 #include "base/text/shell.h"
-#include "cmd/kedgeutl/init_config.h"
 #include "core/start/peer_urls.h"
 #include "server/repair/peer_client.h"
 #include "server/startup/bootstrap.h"
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MAX_ENVIRONMENT_BYTES ((size_t)128 << 10)
 #define MAX_URLS 256
-
-/* --- the configuration -------------------------------------------------------------------------------------------- */
-
-static char *trim(char *text)
-{
-    text += strspn(text, " \t");
-    for (char *end = text + strlen(text); end > text && isspace((unsigned char)end[-1]);) {
-        *--end = '\0';
-    }
-    return text;
-}
-
-static char *unquote(char *text)
-{
-    const size_t len = strlen(text);
-    if (len < 2 || (*text != '"' && *text != '\'') || text[len - 1] != *text) {
-        return text;
-    }
-    text[len - 1] = '\0';
-    return text + 1;
-}
-
-/* The file may belong to the member's user. Variables such as LD_PRELOAD or OPENSSL_CONF would run its code as root. */
-static bool is_setting(const char *name)
-{
-    static const char *const prefixes[] = {"AWS_",     "ETCD_",       "KEDGE_",   "SSL_CERT_", "HTTPS_PROXY",
-                                           "NO_PROXY", "https_proxy", "no_proxy", "TMPDIR"};
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
-        const size_t len = strlen(prefixes[i]);
-        if (strncmp(name, prefixes[i], len) == 0) {
-            return name[len + strspn(name + len, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")] == '\0';
-        }
-    }
-    return false;
-}
-
-void site_take_variables(struct bytes text, void (*set)(const char *name, const char *value))
-{
-    char *copy = mem_printf("%.*s", (int)text.len, text.len == 0 ? "" : (const char *)text.data), *rest = copy;
-    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
-        const char *name = trim(strsep(&line, "="));
-        if (line != NULL && is_setting(name)) {
-            set(name, unquote(trim(line)));
-        }
-    }
-    free(copy);
-}
-
-static void set_unless_set(const char *name, const char *value)
-{
-    setenv(name, value, 0);
-}
-
-/* The service gets the bucket's credentials from kedge.env, which `init` writes next to the configuration file. */
-static const char *read_environment(struct site *site)
-{
-    struct buffer text = {0};
-    const char *directory = dirname(arena_printf(site->arena, "%s", site->config_file));
-    const char *path = arena_printf(site->arena, "%s/kedge.env", directory);
-    const int error = read_file(path, MAX_ENVIRONMENT_BYTES, &text, NULL);
-    if (error == 0) {
-        site_take_variables(buffer_bytes(&text), set_unless_set);
-    }
-    buffer_free(&text);
-    return error == 0 || error == ENOENT ? NULL
-                                         : arena_printf(site->arena, "cannot read %s: %s", path, strerror(error));
-}
-
-static const char *read_config(struct site *site, const char *given)
-{
-    const char *variable = getenv("ETCD_CONFIG_FILE");
-    site->config_file = *given != '\0'                          ? given
-                        : variable != NULL && *variable != '\0' ? variable
-                                                                : INIT_CONFIG_DIR "/kedge.yaml";
-    if (access(site->config_file, R_OK) != 0) {
-        return arena_printf(site->arena,
-                            "cannot read %s: %s. Run this command on a member's host, as root or as the member's user. "
-                            "--config-file names another file",
-                            site->config_file, strerror(errno));
-    }
-    const char *error = read_environment(site);
-    if (error != NULL) {
-        return error;
-    }
-    struct config *config = &site->config;
-    error = config_load_file(config, site->config_file, environ);
-    if (error == NULL && config->self_heal == SELF_HEAL_OFF) {
-        error = "with self-heal off, the other members would not join. Use `kedgeutl snapshot restore` on every member";
-    }
-    if (error == NULL && *config->data_dir != '/') {
-        error = "data-dir must be an absolute path, because the member may run in another directory than this command";
-    }
-    if (error == NULL && *config->backup_credentials != '\0') {
-        setenv("KEDGE_BACKUP_CREDENTIALS", config->backup_credentials, 0);
-    }
-    return error == NULL ? NULL : arena_printf(site->arena, "%s: %s", site->config_file, error);
-}
 
 /* --- the data ----------------------------------------------------------------------------------------------------- */
 
@@ -185,14 +83,14 @@ static const char *lock_member(struct site *site, bool only_look)
                : arena_printf(site->arena, "%s is in use, so nothing was changed. Stop the member first", data_dir);
 }
 
-const char *site_open(struct site *site, struct arena *arena, const char *config_file, bool only_look)
+const char *site_open(struct site *site, struct cli_call *call, bool only_look)
 {
-    *site = (struct site){.arena = arena, .lock = -1};
-    const char *error = read_config(site, config_file);
+    *site = (struct site){.arena = &call->arena, .lock = -1};
+    const char *error = site_config_read(site, call);
     error = error != NULL ? error : check_links(site);
     error = error != NULL ? error : lock_member(site, only_look);
     if (error == NULL && !site->running) {
-        old_data_read(arena, site->config.data_dir, site->config.wal_dir, &site->old);
+        old_data_read(site->arena, site->config.data_dir, site->config.wal_dir, &site->old);
     }
     return error;
 }

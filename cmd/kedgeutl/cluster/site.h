@@ -4,21 +4,19 @@
 #define CMD_KEDGEUTL_CLUSTER_SITE_H
 
 #include "cmd/kedgeutl/cluster/old_data.h"
+#include "cmd/kedgeutl/cluster/site_config.h"
 #include "cmd/kedgeutl/destination.h"
 #include "core/start/survey.h"
 #include "server/config/config.h"
 #include "snapshot/backup/backup_manifest.h"
 
-#define SITE_CONFIG_FLAG                                                                                               \
-    {                                                                                                                  \
-        "config-file", 0, CLI_STRING, "", NULL, false,                                                                 \
-            "the member's configuration file (default: $ETCD_CONFIG_FILE, or /etc/kedge/kedge.yaml)"                   \
-    }
-
 struct site {
     struct arena *arena;
     struct config config;
-    const char *config_file;
+    const char *config_file;   /* a new data directory gets this file's owner */
+    const char *config_source; /* names the source of the settings in messages */
+    const char *config_flags;  /* select these settings again: shell-quoted, each after a space; may be "" */
+
     bool running; /* the member runs, so `old` is empty */
     int lock;     /* keeps the member from starting; -1 = none */
     struct old_data old;
@@ -31,9 +29,9 @@ struct site {
     const char *stranger_url; /* of a member that has a leader, but does not list this member; or NULL */
 };
 
-/* config_file: "" = the default. Unless `only_look` is set, the member must be stopped, and cannot start until
+/* `call` has SITE_CONFIG_FLAGS. Unless `only_look` is set, the member must be stopped, and cannot start until
  * site_close. Returns NULL or the error. Call site_close in either case. */
-const char *site_open(struct site *site, struct arena *arena, const char *config_file, bool only_look);
+const char *site_open(struct site *site, struct cli_call *call, bool only_look);
 void site_close(struct site *site);
 /* destination_open for the member's backup-dir. It says what it waits for, because the destination may hang. */
 const char *site_open_backups(const struct site *site, struct destination *out);
@@ -48,9 +46,5 @@ bool site_is_self(const struct site *site, const struct kv_member *member);
 bool site_is_in_backup(const struct site *site, const struct backup_manifest *backup);
 /* The cluster's members according to the old data, or else to a running member or the configuration. */
 const struct kv_member *site_members(const struct site *site, size_t *count);
-
-/* Calls `set` for each variable in a systemd environment file that configures kedge or its access to a bucket. Other
- * lines are skipped. */
-void site_take_variables(struct bytes text, void (*set)(const char *name, const char *value));
 
 #endif
