@@ -29,7 +29,8 @@ struct member {
     /* The existing members, if this member joins at this start (peer_add_remote); otherwise none. */
     const struct kv_member *remotes;
     size_t remote_count;
-    bool left_for_etcd; /* set at shutdown: `db` is in etcd's format and up to date */
+    bool left_for_etcd;              /* set at shutdown: `db` is in etcd's format and up to date */
+    struct loop_timer ignored_force; /* server/startup/force_flag.h */
     /* used only during startup */
     struct wal *wal;
     struct backend *backend;

@@ -184,7 +184,7 @@ static void check_forcing(struct member *member)
         repair_marks_read(member->repairs, &marks) != 0) {
         return;
     }
-    if ((marks & REPAIR_MARK_FORCED) != 0) {
+    if ((marks & REPAIR_MARK_FORCED) != 0 && !member->config->repeat_force_new_cluster) {
         log_warn("--force-new-cluster has taken effect already, and would be ignored", log_str("advice", "remove it"));
     } else {
         log_warn("--force-new-cluster would remove all other members from the cluster",

@@ -74,7 +74,7 @@ struct config {
     struct config_discovery discovery;
     bool strict_reconfig_check, pre_vote, initial_election_tick_advance;
     int64_t max_learners;
-    bool force_new_cluster;
+    bool force_new_cluster, repeat_force_new_cluster;
 
     const char *auth_token;
     uint64_t auth_token_ttl_s, bcrypt_cost;

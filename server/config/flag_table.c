@@ -265,6 +265,9 @@ const struct flag_info flag_table[] = {
     {"bootstrap-file", FLAG_STRING, FLAG_OWN, "", NULL, AT(bootstrap_file), OWN,
      "bootstrap a new cluster only if this file exists, and remove the file afterward; without the file, a member that "
      "has no data joins its peers or waits for them; empty = bootstrap whenever etcd would"},
+    {"repeat-force-new-cluster", FLAG_BOOL, FLAG_OWN, "false", NULL, AT(repeat_force_new_cluster), OWN,
+     "let --force-new-cluster take effect at every start that has it, as in etcd; only for failover agents that "
+     "decide before each start whether to pass that flag"},
     {"cluster-name", FLAG_STRING, FLAG_OWN, "", NULL, AT(cluster_name), OWN,
      "name of the cluster on the status page; only for display; empty = show the cluster ID"},
     {"backend-map-bytes", FLAG_UINT, FLAG_OWN, "0", NULL, AT(backend_map_bytes), OWN,

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 /* The running program, even if an upgrade has replaced its file since. */
+#define RESTARTED "_KEDGE_RESTARTED" /* an environment variable */
 #define SELF "/proc/self/exe"
 #define INHERITED_FDS 64
 #define RANGE_CLOEXEC 4U /* CLOSE_RANGE_CLOEXEC, which older headers lack */
@@ -36,13 +37,19 @@ static struct {
     atomic_bool cancelled, database_exempt;
 } process;
 
+/* The copy has space for one more string. */
 static char **copy_texts(char **texts, size_t count)
 {
-    char **copy = mem_zalloc((count + 1) * sizeof *copy);
+    char **copy = mem_zalloc((count + 2) * sizeof *copy);
     for (size_t i = 0; i < count; i++) {
         copy[i] = mem_strdup(texts[i]);
     }
     return copy;
+}
+
+bool repair_restart_happened(void)
+{
+    return getenv(RESTARTED) != NULL;
 }
 
 void repair_restart_remember(int argc, char **argv)
@@ -53,6 +60,7 @@ void repair_restart_remember(int argc, char **argv)
     }
     process.arguments = copy_texts(argv, (size_t)argc);
     process.environment = copy_texts(environ, variables);
+    process.environment[variables] = repair_restart_happened() ? NULL : mem_strdup(RESTARTED "=1");
     process.program = (const char *)getauxval(AT_EXECFN); /* NOLINT(performance-no-int-to-ptr) */
     pthread_sigmask(SIG_SETMASK, NULL, &process.mask);
     for (int fd = STDERR_FILENO + 1; fd < INHERITED_FDS; fd++) {

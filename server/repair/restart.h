@@ -11,6 +11,8 @@ struct member;
 
 /* Copies the arguments and the environment, and notes the inherited descriptors. Call it first in main. */
 void repair_restart_remember(int argc, char **argv);
+/* Whether this run of the program is such a restart. */
+bool repair_restart_happened(void);
 /* Allows restarts for this member; NULL forbids them, which is the initial state. With --self-heal=off, only lost
  * entries cause a restart. */
 void repair_restart_allow(struct member *member);

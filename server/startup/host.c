@@ -17,6 +17,7 @@
 #include "server/startup/bootstrap.h"
 #include "server/startup/data_dir.h"
 #include "server/startup/discover.h"
+#include "server/startup/force_flag.h"
 #include "server/startup/join.h"
 #include "server/startup/restore_hint.h"
 #include "server/startup/verdict.h"
@@ -435,19 +436,12 @@ static void take_remotes(struct member *member, const struct survey *survey)
     buffer_free(&json);
 }
 
-static void warn_about_forcing(struct member *member, const struct start *start)
+static void warn_about_peer_urls(struct member *member)
 {
     struct arena *arena = &member->arena;
     const struct url_list *urls = &member->config->initial_advertise_peer_urls;
     const struct kv_member *self = kv_member(member->kv, member->id);
-    if (start->forced.last_index == 0 && !start->is_new) {
-        const char *mark = arena_printf(arena, "%s/%s", member->member_dir, repair_mark_name(REPAIR_MARK_FORCED));
-        log_warn("ignoring --force-new-cluster, because it has taken effect already",
-                 log_str("advice", arena_printf(arena,
-                                                "remove the setting; to force another new cluster, run `rm %s` "
-                                                "and start the member again",
-                                                shell_quote(arena, mark))));
-    } else if (self != NULL && survey_find(self, 1, 0, urls) == NULL) {
+    if (self != NULL && survey_find(self, 1, 0, urls) == NULL) {
         log_warn("the member list has other peer URLs for this member than its flags, so no member could join",
                  log_str("advice", arena_printf(arena, "run `kedgectl member update %" PRIx64 " --peer-urls=%s`",
                                                 member->id, shell_quote(arena, url_list_text(arena, urls)))));
@@ -476,8 +470,11 @@ static void hand_over(struct member *member, struct start *start)
                  log_str("path", member->backend_path));
         repair_restart_exempt_database();
     }
-    if (member->config->force_new_cluster) {
-        warn_about_forcing(member, start);
+    if (member->config->force_new_cluster && start->forced.last_index == 0 && !start->is_new) {
+        force_flag_ignored(member);
+    }
+    if (start->forced.last_index != 0) {
+        warn_about_peer_urls(member);
     }
     remove_bootstrap_file(member->config);
 }
@@ -487,6 +484,7 @@ bool host_open_data(struct member *member)
     struct starting starting = {.member = member, .start = {.host = &host, .settings = host_settings(member)}};
     struct start *start = &starting.start;
     const int lock = lock_directory(member, start);
+    force_flag_rearm(member);
     const enum start_result result = run_until_settled(member, start);
     if (result != START_READY) {
         verdict_refuse(member, start, result);
