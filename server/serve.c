@@ -13,6 +13,7 @@
 #include "server/report/log_maintenance.h"
 #include "server/report/log_settings.h"
 #include "server/serve_impl.h"
+#include "server/startup/data_dir.h"
 #include "server/startup/host.h"
 #include "server/startup/local_address.h"
 #include "server/startup/lock_memory.h"
@@ -463,6 +464,7 @@ int serve(struct config *config)
     member_check_lmdb(config);
     notify_begin();
     serve_open_member(serving, config);
+    data_dir_pin(&serving->member);
     watch_signals(serving);
     serve_open_ports(serving);
     loop_run(&serving->loop);

@@ -4,6 +4,7 @@
 #include "base/failpoint.h"
 #include "base/os/deferred_unlink.h"
 #include "base/os/dir.h"
+#include "base/os/pinned_dir.h"
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -31,7 +32,7 @@ int atomic_file_commit(int fd, const char *temporary, const char *path, enum ato
     int (*move)(const char *, const char *) = mode == ATOMIC_FILE_NEW             ? rename_to_new
                                               : mode == ATOMIC_FILE_REPLACE_LARGE ? deferred_unlink_rename
                                                                                   : rename;
-    if ((fd >= 0 && fsync(fd) != 0) || move(temporary, path) != 0) {
+    if ((fd >= 0 && fsync(fd) != 0) || pinned_dir_lost(path) || move(temporary, path) != 0) {
         return -1;
     }
     FAILPOINT_IF(strstr(path, ".snap.db") != NULL, snapDBRenameBeforeDirSync);

@@ -4,6 +4,7 @@
 #include "base/mailbox.h"
 #include "base/os/clock.h"
 #include "base/os/dir.h"
+#include "base/os/pinned_dir.h"
 #include "base/os/thread.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -103,6 +104,9 @@ void deferred_unlink_close(int fd, const char *path)
 /* Unlinks `path`, or renames `from` over it if `from` is not NULL. A large old file is freed gradually. */
 static int take_name(const char *path, const char *from)
 {
+    if (pinned_dir_lost(path)) {
+        return -1;
+    }
     struct stat info;
     bool large = lstat(path, &info) == 0 && S_ISREG(info.st_mode) && info.st_size > PIECE;
     int fd = large ? open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW) : -1;

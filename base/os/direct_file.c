@@ -1,12 +1,13 @@
 #include "base/os/direct_file.h"
 
+#include "base/os/pinned_dir.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
 int direct_file_open(struct direct_file *file, const char *path)
 {
-    file->fd = open(path, O_RDONLY | O_CLOEXEC);
+    file->fd = pinned_dir_open(path, O_RDONLY | O_CLOEXEC, 0);
     file->direct = file->fd >= 0 && fcntl(file->fd, F_SETFL, O_DIRECT) == 0;
     return file->fd < 0 ? -1 : 0;
 }

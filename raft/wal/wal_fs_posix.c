@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/os/deferred_unlink.h"
 #include "base/os/dir.h"
+#include "base/os/pinned_dir.h"
 #include "raft/wal/wal_fs.h"
 #include "raft/wal/wal_fs_append.h"
 #include <dirent.h>
@@ -40,19 +41,19 @@ static int result(int status)
 static int posix_make_dir(const struct wal_fs *fs, const char *path)
 {
     (void)fs;
-    return result(mkdir(path, 0700));
+    return pinned_dir_lost(path) ? -ENOENT : result(mkdir(path, 0700));
 }
 
 static int posix_remove_dir(const struct wal_fs *fs, const char *path)
 {
     (void)fs;
-    return result(rmdir(path));
+    return pinned_dir_lost(path) ? -ENOENT : result(rmdir(path));
 }
 
 static int posix_list(const struct wal_fs *fs, const char *path, void (*each)(void *arg, const char *name), void *arg)
 {
     (void)fs;
-    DIR *dir = opendir(path);
+    DIR *dir = pinned_dir_lost(path) ? NULL : opendir(path);
     if (dir == NULL) {
         return -errno;
     }
@@ -70,7 +71,7 @@ static int posix_list(const struct wal_fs *fs, const char *path, void (*each)(vo
 static int posix_rename(const struct wal_fs *fs, const char *from, const char *to)
 {
     (void)fs;
-    return result(rename(from, to));
+    return pinned_dir_lost(from) || pinned_dir_lost(to) ? -ENOENT : result(rename(from, to));
 }
 
 static int posix_unlink(const struct wal_fs *fs, const char *path)
@@ -100,7 +101,7 @@ static int posix_open(const struct wal_fs *fs, const char *path, unsigned flags,
 {
     int how = O_CLOEXEC | ((flags & WAL_FS_WRITE) ? O_RDWR : O_RDONLY) | ((flags & WAL_FS_CREATE) ? O_CREAT : 0) |
               ((flags & WAL_FS_TRUNCATE) ? O_TRUNC : 0);
-    int fd = open(path, how, (flags & WAL_FS_SHARED_MODE) ? 0666 : 0600);
+    int fd = pinned_dir_open(path, how, (flags & WAL_FS_SHARED_MODE) ? 0666 : 0600);
     if (fd < 0) {
         return -errno;
     }

@@ -5,6 +5,7 @@
 #include "base/failpoint.h"
 #include "base/os/atomic_file.h"
 #include "base/os/deferred_unlink.h"
+#include "base/os/pinned_dir.h"
 #include "base/os/write_all.h"
 #include "base/os/writeback.h"
 #include <errno.h>
@@ -51,7 +52,7 @@ static void run(struct loop_work *work)
 {
     struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
     if (in->file < 0) {
-        in->file = open(in->temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+        in->file = pinned_dir_open(in->temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
         in->error = in->file < 0 ? errno : 0;
     }
     if (in->error == 0) {

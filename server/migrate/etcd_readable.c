@@ -2,6 +2,7 @@
 #include "server/migrate/etcd_readable.h"
 
 #include "base/check.h"
+#include "base/os/pinned_dir.h"
 #include "base/version.h"
 #include "core/member/etcd_version.h"
 #include "kv/cluster/version.h"
@@ -148,7 +149,7 @@ static int write_last(struct readable *r, struct backend *backend, uint64_t inde
 static void keep_backend(const struct member *member)
 {
     char *path = mem_printf("%s/" READABLE_BACKEND, member->snap_dir);
-    if (link(member->db_path, path) != 0) {
+    if (pinned_dir_lost(path) || link(member->db_path, path) != 0) {
         log_info("the database is replaced without keeping a copy in kedge's format",
                  log_str("error", strerror(errno)));
     }

@@ -5,6 +5,7 @@
 #include "base/os/atomic_file.h"
 #include "base/os/deferred_unlink.h"
 #include "base/os/dir.h"
+#include "base/os/pinned_dir.h"
 #include "base/os/write_all.h"
 #include "base/os/writeback.h"
 #include <errno.h>
@@ -42,7 +43,7 @@ static int plan(struct etcd_readable_file *file)
     if (progress != SNAPSHOT_DONE) {
         return progress;
     }
-    int fd = file->next.fd = open(file->next.path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    int fd = file->next.fd = pinned_dir_open(file->next.path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
         return fail(file, errno);
     }

@@ -3,6 +3,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/os/direct_file.h"
+#include "base/os/pinned_dir.h"
 #include "base/os/thread.h"
 #include "raft/wal/wal_salvage.h"
 #include <errno.h>
@@ -211,7 +212,7 @@ static void estimate_total(struct scrub_pass *pass)
 /* Not synced: if a crash loses the timestamp, the next scrub merely runs earlier. */
 static void record_time(const char *path)
 {
-    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    int fd = pinned_dir_open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0 || futimens(fd, NULL) != 0) {
         log_warn("failed to record the time of the scrub", log_str("path", path), log_str("error", strerror(errno)));
     }

@@ -3,6 +3,7 @@
 
 #include "base/os/dir.h"
 #include "base/os/permission.h"
+#include "base/os/pinned_dir.h"
 #include "base/text/shell.h"
 #include "core/member/repair_log.h"
 #include "server/migrate/etcd_readable_file.h"
@@ -204,4 +205,14 @@ void data_dir_remove_leftovers(const struct member *member)
         }
     }
     closedir(stream);
+}
+
+void data_dir_pin(const struct member *member)
+{
+    const char *const paths[] = {member->config->data_dir, member->member_dir, member->snap_dir, member->wal_dir};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        if (pinned_dir_add(paths[i]) != 0) {
+            refuse_start("cannot open directory", paths[i], strerror(errno), NULL);
+        }
+    }
 }

@@ -15,5 +15,7 @@ void data_dir_inspect(struct member *member);
 void data_dir_prepare(struct member *member);
 /* Removes the temporary files of interrupted work (wal.md "Data dir"). The database must be locked. */
 void data_dir_remove_leftovers(const struct member *member);
+/* Keeps this process out of any directory that later replaces one of the member's (base/os/pinned_dir.h). */
+void data_dir_pin(const struct member *member);
 
 #endif

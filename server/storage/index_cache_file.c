@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/os/deferred_unlink.h"
 #include "base/os/dir.h"
+#include "base/os/pinned_dir.h"
 #include "base/os/thread.h"
 #include "base/os/write_all.h"
 #include "base/os/writeback.h"
@@ -107,7 +108,7 @@ void index_cache_file_trim(const char *snap_dir, const struct kv *kv)
 static int open_new(struct index_cache_file *file)
 {
     char *path = path_of(file->snap_dir, ".new");
-    file->fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    file->fd = pinned_dir_open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     int error = file->fd < 0 ? errno : 0;
     file->open = file->fd >= 0;
     file->written = file->settled = 0;
@@ -154,7 +155,7 @@ static int place_new(struct index_cache_file *file)
 static int write_behind(const struct index_cache_file *file, struct bytes piece)
 {
     char *path = path_of(file->snap_dir, "");
-    int fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
+    int fd = pinned_dir_open(path, O_WRONLY | O_APPEND | O_CLOEXEC, 0);
     int error = fd < 0 ? errno : write_all(fd, piece);
     if (fd >= 0) {
         close(fd);

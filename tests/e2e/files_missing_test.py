@@ -6,6 +6,7 @@ import glob
 import os
 import shutil
 import urllib.request
+from pathlib import Path
 
 import programs
 import tally
@@ -13,6 +14,7 @@ from cluster import Cluster
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 from health import page
+from member import Member
 from tally import check, check_equal, wait_for
 
 import grpc
@@ -112,6 +114,30 @@ def rescue(cluster, broken, root):
     check("authentication failed" in wrong.errors, f"a wrong password: {wrong}")
 
 
+def contents(top):
+    return {path: (path.stat().st_ino, path.stat().st_mtime_ns) for path in Path(top).rglob("*")}
+
+
+def test_a_directory_restored_to_the_same_path_is_left_alone(remove, *flags):
+    with Member(*flags) as member:
+        file = os.path.join(member.folder, "saved.db")
+        programs.said(member.start(), "put", "k", "wanted")
+        programs.said(member, "snapshot", "save", file)
+        programs.said(member, "put", "k", "mistake")
+        remove(member.data)
+        result = programs.kedgeutl("snapshot", "restore", file, f"--data-dir={member.data}", f"--name={member.name}",
+                                   f"--initial-cluster={member.initial}", f"--initial-advertise-peer-urls={member.peer_url}")
+        check_equal(f"the restore: {result}", result.status, 0)
+        restored = contents(member.data)
+        for command in ("defrag", "scrub"):
+            check_equal(f"the status of {command}", programs.ctl(member, command).status, 1)
+        member.stop()
+        check_equal("the restored files", contents(member.data), restored)
+        check_equal("the key", programs.said(member.start(), "get", "k"), "k\nwanted\n")
+
+
+tally.scenario(test_a_directory_restored_to_the_same_path_is_left_alone, lambda data: os.rename(data, f"{data}.old"), "--etcd-readable=always")
+tally.scenario(test_a_directory_restored_to_the_same_path_is_left_alone, lambda data: os.rename(f"{data}/member", f"{data}.old"))
 tally.in_turn([test_the_only_member_keeps_its_data_for_a_snapshot, test_the_clients_of_a_leader_without_its_database_move,
                test_a_password_user_gets_the_cause_and_a_snapshot])
 tally.end()

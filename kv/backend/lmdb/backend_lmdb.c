@@ -11,6 +11,7 @@
 #include "base/os/deferred_unlink.h"
 #include "base/os/dir.h"
 #include "base/os/owner.h"
+#include "base/os/pinned_dir.h"
 #include "base/os/read_error.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include "kv/backend/lmdb/lmdb_version.h"
@@ -148,7 +149,7 @@ static int build_new(const char *path, const struct backend_lmdb_config *config)
 /* On success, *fd is the locked file at config->path. ERR_AGAIN: another process has created it meanwhile. */
 static int create(const struct backend_lmdb_config *config, const char *path_new, int *fd, char **reason)
 {
-    *fd = open(path_new, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    *fd = pinned_dir_open(path_new, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (*fd < 0) {
         return lmdb_refuse(reason, lmdb_error(errno), "%s: cannot create: %s", path_new, strerror(errno));
     }

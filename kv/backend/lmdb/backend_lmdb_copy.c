@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/os/deferred_unlink.h"
 #include "base/os/dir.h"
+#include "base/os/pinned_dir.h"
 #include "base/os/thread.h"
 #include "base/os/write_all.h"
 #include "base/os/writeback.h"
@@ -86,7 +87,7 @@ static int copy(struct lmdb *l, int fd, const atomic_bool *give_up)
 int backend_lmdb_copy(struct backend *b, const char *path, const atomic_bool *give_up)
 {
     CHECK(backend_lmdb_is_checked(b), "cannot copy a database that has not been verified");
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    int fd = pinned_dir_open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     int rc = fd < 0 ? errno : copy((struct lmdb *)b, fd, give_up);
     if (fd >= 0) {
         close(fd);
