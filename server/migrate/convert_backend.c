@@ -7,6 +7,7 @@
 #include "base/version.h"
 #include "kv/cluster/version.h"
 #include "server/migrate/convert_members.h"
+#include "server/migrate/convert_restored.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -128,9 +129,12 @@ int convert_backend_finish(const struct convert_backend_config *config, struct c
     if (error != 0) {
         return error;
     }
-    CHECK(backend_read_begin(backend, &read) == 0);
-    error = look(config, read, out, reason);
-    backend_read_end(read);
+    error = convert_restored_complete(config, backend, reason);
+    if (error == 0) {
+        CHECK(backend_read_begin(backend, &read) == 0);
+        error = look(config, read, out, reason);
+        backend_read_end(read);
+    }
     backend_close(backend);
     return error;
 }
