@@ -11,6 +11,8 @@
  * a member treats one that is active at startup as its own. */
 #include "core/core_impl.h"
 
+#include "kv/cluster/inherited_alarms.h"
+
 #define SETTLED_MS 1000           /* how long space must stay available before the alarm is cleared */
 #define COPY_RETRY_MS (60 * 1000) /* after a defragmentation that failed or freed too little */
 #define WARNING_PERCENT 80        /* of the quota; `kedgectl status` warns from here on */
@@ -207,15 +209,26 @@ static bool is_left_over(const struct core *core, uint64_t member)
            (progress.full || !progress.active || needs_snapshot(core, &progress));
 }
 
-/* On the leader: clears the alarms that their members cannot clear. */
+/* Whether the alarm came with a restore, names no member of the new cluster, and the data fits now. The leader may not
+ * know where it came from, so any member clears it. */
+static bool is_stale(const struct core *core, uint64_t member)
+{
+    struct kv_stats stats = kv_stats(core->kv);
+    return kv_alarm_inherited(core->kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE, member) &&
+           kv_member(core->kv, member) == NULL && core->leader != RAFT_NONE && !core->space.quorum_full &&
+           !near_quota(&stats);
+}
+
+/* Clears the alarms that their members cannot clear. */
 static void clear_left_over(struct core *core)
 {
     size_t count;
     struct arena arena = {0};
     Etcdserverpb__AlarmMember **alarms = kv_alarms(core->kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &arena, &count);
     for (size_t i = 0; i < count; i++) {
-        if (!core->alarm.clear.in_flight && is_left_over(core, alarms[i]->memberid)) {
-            deactivate(core, alarms[i]->memberid, cleared_other);
+        const uint64_t member = alarms[i]->memberid;
+        if (!core->alarm.clear.in_flight && (is_stale(core, member) || (core->leading && is_left_over(core, member)))) {
+            deactivate(core, member, cleared_other);
         }
     }
     arena_free(&arena);
@@ -253,9 +266,7 @@ void alarm_slice(struct core *core, bool disk_lacks)
     }
     if (kv_alarm(core->kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
         check_quota(core);
-        if (core->leading) {
-            clear_left_over(core);
-        }
+        clear_left_over(core);
     }
     shrink_if_useful(core);
     if (core->alarm.met_quota) {

@@ -76,6 +76,7 @@ static void published(struct core_request *request, int error, ProtobufCMessage 
     if (!core->publish.done) {
         core->publish.done = true;
         alarm_started(core);
+        repair_hash_published(core);
     }
 }
 

@@ -1,11 +1,12 @@
 /* Compares this member's hash with the other members', to find out whether this member is the wrong one. After a
- * rebuild, it also clears the CORRUPT alarms that the comparison disproves.
+ * rebuild or a restore, it also clears the CORRUPT alarms that the comparison disproves.
  *
  * One attempt: a linearizable read, the peers' hashes, a second linearizable read, and this member's hash. After the
  * second read, this member has applied every entry that a peer's hash includes. repair_evidence.c weighs the responses. */
 #include "core/core_impl.h"
 
 #include "base/check.h"
+#include "kv/cluster/inherited_alarms.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -18,6 +19,19 @@
 static bool alarm_is_active(const struct core *core)
 {
     return kv_alarm(core->kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT);
+}
+
+/* Whether CORRUPT alarms are active, and all of them are about the cluster that this one replaced. */
+static bool alarms_are_inherited(const struct core *core)
+{
+    struct arena arena = {0};
+    size_t count, inherited = 0;
+    Etcdserverpb__AlarmMember **alarms = kv_alarms(core->kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT, &arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        inherited += kv_alarm_inherited(core->kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT, alarms[i]->memberid);
+    }
+    arena_free(&arena);
+    return count > 0 && inherited == count;
 }
 
 static unsigned capped(unsigned value, unsigned max)
@@ -100,7 +114,7 @@ static void report_difference(struct core *core, const struct repair_tally *tall
     core->env->damaged(core->env, CORE_DAMAGE_HASH, reason);
 }
 
-/* --- clearing alarms after a rebuild ------------------------------------------------------------------------------ */
+/* --- clearing alarms after a rebuild or a restore ----------------------------------------------------------------- */
 
 static const char NOT_COMPARED[] = "a member with a CORRUPT alarm could not be compared";
 
@@ -109,6 +123,12 @@ static const char NOT_COMPARED[] = "a member with a CORRUPT alarm could not be c
 static const char *reason_to_keep(const struct core *core, uint64_t id)
 {
     const struct repair_hash *state = &core->repair.hash;
+    if (alarms_are_inherited(core)) { /* each voter may have been restored from another source */
+        const struct repair_tally tally = repair_tally(core);
+        if (tally.different == 0) {
+            return tally.complete ? NULL : NOT_COMPARED;
+        }
+    }
     const char *reason = id == core->config.member_id      ? NULL
                          : kv_member(core->kv, id) != NULL ? NOT_COMPARED
                                                            : "the alarm names no current member";
@@ -152,7 +172,8 @@ static void disarmed(struct core_request *request, int error, ProtobufCMessage *
 static void disarm(struct core *core, uint64_t id)
 {
     struct repair_hash *state = &core->repair.hash;
-    CHECK(state->unconfirmed && !state->held, "only a verified rebuild clears CORRUPT alarms");
+    CHECK((state->unconfirmed || alarms_are_inherited(core)) && !state->held,
+          "only a verified rebuild or restore clears CORRUPT alarms");
     state->disarming = id;
     alarm_propose(core, &state->disarm, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE,
                   ETCDSERVERPB__ALARM_TYPE__CORRUPT, id, disarmed);
@@ -174,6 +195,10 @@ static size_t find_alarm(const struct core *core, Etcdserverpb__AlarmMember *con
 
 static void clear_alarms(struct core *core)
 {
+    if (!core->repair.hash.unconfirmed && (!alarms_are_inherited(core) || repair_tally(core).different > 0)) {
+        end_attempt(core);
+        return;
+    }
     struct arena arena = {0};
     size_t count;
     Etcdserverpb__AlarmMember **alarms = kv_alarms(core->kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT, &arena, &count);
@@ -208,11 +233,7 @@ static void agree(struct core *core, const struct repair_tally *tally)
     state->verdict = REPAIR_AGREES;
     event_add(core, &(struct core_event){
                         .kind = CORE_EVENT_COMPARE_AGREES, .own = state->own.hash, .count = tally->same_voters});
-    if (state->unconfirmed) {
-        clear_alarms(core);
-    } else {
-        end_attempt(core);
-    }
+    clear_alarms(core);
 }
 
 static void decide(struct core *core)
@@ -328,7 +349,8 @@ void repair_hash_compare(struct core *core, const char *reason)
     struct repair_hash *state = &core->repair.hash;
     size_t members;
     (void)kv_members(core->kv, &members);
-    if (!repair_enabled(core) || state->verdict == REPAIR_DIFFERS || (members == 1 && !state->unconfirmed)) {
+    if (!repair_enabled(core) || state->verdict == REPAIR_DIFFERS ||
+        (members == 1 && !state->unconfirmed && !alarms_are_inherited(core))) {
         return;
     }
     state->wanted = reason;
@@ -348,6 +370,13 @@ void repair_hash_hurry(struct core *core, const char *reason)
 void core_compare_hash(struct core *core)
 {
     repair_hash_compare(core, "a scrub has finished");
+}
+
+void repair_hash_published(struct core *core)
+{
+    if (alarms_are_inherited(core)) {
+        repair_hash_compare(core, "the data came with a CORRUPT alarm");
+    }
 }
 
 void repair_hash_init(struct core *core)

@@ -158,6 +158,7 @@ bool repair_doubt_unexplained(const struct core *core); /* a running member diff
 const char *repair_doubt_obstacle(struct core *core);   /* NULL, or why this backend must not be copied yet */
 
 /* repair_hash.c */
+void repair_hash_published(struct core *core); /* by then, the member knows which alarms are inherited */
 void repair_hash_init(struct core *core);
 void repair_hash_compare(struct core *core, const char *reason); /* the result comes in repair_hash.verdict */
 void repair_hash_hurry(struct core *core, const char *reason);   /* also, unless one will finish soon */

@@ -5,6 +5,7 @@
 #include "base/budget.h"
 #include "kv/auth/auth.h"
 #include "kv/cluster/alarm.h"
+#include "kv/cluster/inherited_alarms.h"
 #include "kv/cluster/lineage.h"
 #include "kv/cluster/members.h"
 #include "kv/cluster/provenance.h"
@@ -44,6 +45,8 @@ struct kv {
     struct members replacements; /* unfinished ones; see kv/cluster/replacements.h */
     enum kv_provenance provenance;
     struct alarms alarms;
+    struct alarms inherited_alarms;
+    uint64_t alarm_source; /* the member whose files were restored; 0 = unknown, as for a snapshot */
     struct versions versions;
     struct auth auth;
     struct kv_lineage lineage;

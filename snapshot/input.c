@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/text/redact.h"
 #include "kv/backend/lmdb/lmdb_file.h"
+#include "kv/recovery/backend_meta.h"
 #include "snapshot/fetch.h"
 #include "snapshot/s3/object_url.h"
 #include "snapshot/stream/wrapping.h"
@@ -29,6 +30,7 @@ struct snapshot_input {
     bool bucket_told;
     struct buffer cursor; /* the key at which the next slice resumes */
     uint64_t rows_done, rows_all;
+    uint64_t member_id;
 
     int error_number;
     char reason[1024];
@@ -78,6 +80,7 @@ static int open_backend(struct snapshot_input *input)
         snprintf(input->reason, sizeof input->reason, "%s", reason != NULL ? reason : error_text(error));
     }
     free(reason);
+    input->member_id = error == 0 ? backend_get_number(input->view, BACKEND_KEDGE, MARK_MEMBER_ID) : 0;
     for (unsigned k = 0; k < SNAPSHOT_TABLES && error == 0; k++) {
         input->rows_all += backend_count(input->view, snapshot_tables[k]);
     }
@@ -282,6 +285,11 @@ bool snapshot_input_is_no_database(const struct snapshot_input *input)
 enum snapshot_input_kind snapshot_input_kind(const struct snapshot_input *input)
 {
     return input->kind;
+}
+
+uint64_t snapshot_input_member_id(const struct snapshot_input *input)
+{
+    return input->member_id;
 }
 
 uint64_t snapshot_input_bytes(const struct snapshot_input *input)

@@ -51,6 +51,8 @@ bool snapshot_input_is_no_database(const struct snapshot_input *input);
 bool snapshot_input_is_lmdb(struct snapshot_source *source);
 
 enum snapshot_input_kind snapshot_input_kind(const struct snapshot_input *input);
+/* The member that a kedge database belongs to; 0 for other formats. */
+uint64_t snapshot_input_member_id(const struct snapshot_input *input);
 /* The size of the pages in use. Valid after the first successful step. */
 uint64_t snapshot_input_bytes(const struct snapshot_input *input);
 /* Bytes of the file read so far, and in total. */

@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/hash128.h"
+#include "kv/cluster/inherited_alarms.h"
 #include "kv/cluster/lineage.h"
 #include "kv/recovery/as_of_revision.h"
 #include "kv/recovery/validate.h"
@@ -261,6 +262,10 @@ static int write_directory(struct snapshot_restore *r)
                                        .fingerprint = r->result.fingerprint};
     const struct backend_op row = kv_lineage_row(&lineage, &r->log.arena);
     error = error != 0 ? error : snapshot_build_add(r->build, &row);
+    if (error == 0 && r->result.alarms > 0) {
+        const struct backend_op source = inherited_alarms_source_row(snapshot_input_member_id(r->input), &r->log.arena);
+        error = snapshot_build_add(r->build, &source);
+    }
     error = error != 0 ? error : snapshot_build_end(r->build, r->log.at.index, r->log.at.term);
     return error != 0 ? error : write_log(r);
 }

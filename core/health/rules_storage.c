@@ -183,7 +183,10 @@ void check_integrity(struct report *report)
         report_finding(
             report, FINDING_CORRUPT_ALARM, members,
             view_printf(view, "Writes are rejected: %s's data differs from the other members' (CORRUPT alarm).", names),
-            "kedgectl endpoint hashkv --cluster");
+            members.count > 0 && view->count > 1
+                ? "kedgectl endpoint hashkv --cluster"
+                : "the cluster may have been recovered from the corrupt copy: check the data and kedgectl endpoint "
+                  "hashkv --cluster, then run kedgectl alarm disarm or restore an older backup");
     }
     check_differences(report);
     members = view_select(view, has_unrepaired_corruption);

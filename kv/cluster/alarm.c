@@ -161,6 +161,7 @@ Etcdserverpb__AlarmResponse *alarm_apply(struct kv *kv, const Etcdserverpb__Alar
         if (alarm.type == ETCDSERVERPB__ALARM_TYPE__NONE) {
             break;
         }
+        inherited_alarms_forget(kv, request->alarm, request->memberid);
         if (alarm_add(&kv->alarms, alarm)) {
             *changed = true;
             batch_put(kv, BACKEND_ALARM, bytes_of(row, len), (struct bytes){0});
@@ -168,6 +169,7 @@ Etcdserverpb__AlarmResponse *alarm_apply(struct kv *kv, const Etcdserverpb__Alar
         respond_with(response, alarm, arena);
         break;
     case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE:
+        inherited_alarms_forget(kv, request->alarm, request->memberid);
         if (alarm_remove(&kv->alarms, alarm)) {
             *changed = true;
             batch_delete(kv, BACKEND_ALARM, bytes_of(row, len));

@@ -226,6 +226,11 @@ static void settle_if_unanimous(struct kv *kv)
 
 void lineage_apply(struct kv *kv, const Kedgepb__Lineage *message, uint64_t member_id, uint64_t index)
 {
+    if (message->index == 0 && message->origin == KV_LINEAGE_FORCE_NEW) {
+        inherited_alarms_take(kv, member_id);
+    } else if (kv->lineage.index == 0 && has_never_served(kv)) {
+        inherited_alarms_take(kv, kv->alarm_source);
+    }
     apply_lineage(kv, from_message(message), index);
     bool rejected = message->index == 0 && message->id != kv->lineage.id;
     for (size_t i = 0; i < kv->members.count; i++) {

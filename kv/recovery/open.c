@@ -164,6 +164,7 @@ static int load_small_tables(struct opening *o, struct backend_read *read)
     error = error != 0 ? error : load_table(o, read, BACKEND_CLUSTER, load_cluster);
     o->table = error != 0 ? o->table : BACKEND_KEDGE;
     error = error != 0 ? error : kv_lineage_read(read, &o->kv->lineage);
+    error = error != 0 ? error : inherited_alarms_load(o->kv, read);
     error = error != 0 ? error : provenance_load(o->kv, read);
     error = error != 0 ? error : replacements_load(o->kv, read);
     return error != 0 ? error : timeline_load(&o->kv->timeline, read);
@@ -316,6 +317,7 @@ void kv_close(struct kv *kv)
     members_free(&kv->replacements);
     auth_free(&kv->auth);
     alarm_free(&kv->alarms);
+    alarm_free(&kv->inherited_alarms);
     compact_free(kv);
     quotas_free(&kv->quotas);
     timeline_free(&kv->timeline);

@@ -85,7 +85,7 @@ static void log_comparison(const struct member *member, const struct core_event 
                  log_bool("will-retry", event->error == ERR_AGAIN));
         break;
     case CORE_EVENT_ALARM_CLEARED:
-        log_info("cleared a CORRUPT alarm because the hashes agree after the rebuild", self,
+        log_info("cleared a CORRUPT alarm because the hashes agree after a rebuild or restore", self,
                  log_hex("alarm-member-id", event->member));
         break;
     case CORE_EVENT_ALARM_KEPT:

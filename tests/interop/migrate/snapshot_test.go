@@ -55,11 +55,14 @@ func TestASnapshotOfEtcdBecomesThreeMembers(t *testing.T) {
 			b := newBed(t)
 			n := b.cluster(b.old(version)).Nodes()[0]
 			b.check(fill(b.ctx, n.Conn()))
-			before := b.read(n)
 			file := b.save(filepath.Join(b.official, "etcdctl"), n, "etcd.db")
+			// kedge clears a restored alarm at a time of its own, so the comparison is without it.
+			b.check(disarm(b.ctx, n.Conn()))
+			before := b.read(n)
 			n.Stop()
 			b.sameStatus(file)
 			c := b.restore(filepath.Join(b.beside, "kedgeutl"), file, b.kedge, b.kedge, b.kedge)
+			b.check(disarm(b.ctx, c.Nodes()[1].Conn()))
 			for _, n := range c.Nodes() {
 				b.check(before.same(b.read(n)))
 			}
@@ -68,7 +71,6 @@ func TestASnapshotOfEtcdBecomesThreeMembers(t *testing.T) {
 			if len(members.Members) != 3 {
 				t.Errorf("members %v", members.Members)
 			}
-			b.check(disarm(b.ctx, c.Nodes()[1].Conn()))
 			b.check(puts(b.ctx, c.Nodes()[1], "more", 10))
 			b.sameEverywhere(c)
 			b.check(passwordsWork(b.ctx, c.Nodes()[0].Conn()))

@@ -1,4 +1,5 @@
 /* When a lineage is settled as the history (kv/cluster/lineage.h). */
+#include "kv/cluster/inherited_alarms.h"
 #include "kv/cluster/lineage.h"
 #include "tests/support/member_change.h"
 
@@ -173,6 +174,54 @@ static void test_a_replay_ends_with_the_history_that_the_cluster_settled_later(v
     assert_history(THIRD);
 }
 
+static void raise_corrupt_alarm(uint64_t member_id)
+{
+    Etcdserverpb__AlarmRequest alarm = ETCDSERVERPB__ALARM_REQUEST__INIT;
+    alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
+    alarm.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+    alarm.memberid = member_id;
+    Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    internal.alarm = &alarm;
+    int error;
+    kv_fixture_apply(&bed, &internal, &error);
+    assert_int_equal(error, 0);
+}
+
+static bool is_inherited(uint64_t member_id)
+{
+    return kv_alarm_inherited(bed.kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT, member_id);
+}
+
+static void test_an_alarm_is_inherited_until_it_is_raised_again(void **state)
+{
+    (void)state;
+    raise_corrupt_alarm(1);
+    raise_corrupt_alarm(2);
+    propose(1, FIRST, KV_LINEAGE_RESTORE);
+    raise_corrupt_alarm(2);
+    raise_corrupt_alarm(3);
+    confirm(2, FIRST);
+    restart();
+    assert_true(is_inherited(1));
+    assert_false(is_inherited(2));
+    assert_false(is_inherited(3));
+}
+
+static void test_a_migration_and_an_accused_survivor_inherit_no_alarm(void **state)
+{
+    (void)state;
+    serve_with_etcd();
+    for (uint64_t id = 0; id <= 2; id++) {
+        raise_corrupt_alarm(id);
+    }
+    propose(1, FIRST, KV_LINEAGE_UPGRADE);
+    assert_false(is_inherited(2));
+    propose(1, SECOND, KV_LINEAGE_FORCE_NEW);
+    assert_false(is_inherited(0));
+    assert_false(is_inherited(1));
+    assert_true(is_inherited(2));
+}
+
 static void test_a_forced_cluster_has_a_new_history(void **state)
 {
     (void)state;
@@ -242,6 +291,8 @@ int main(void)
         TEST(test_removing_the_last_etcd_member_settles_the_history),
         TEST(test_a_diverged_lineage_keeps_its_history),
         TEST(test_a_replay_ends_with_the_history_that_the_cluster_settled_later),
+        TEST(test_an_alarm_is_inherited_until_it_is_raised_again),
+        TEST(test_a_migration_and_an_accused_survivor_inherit_no_alarm),
         TEST(test_a_forced_cluster_has_a_new_history),
         TEST(test_an_older_release_has_stored_a_settled_lineage_only_for_some_origins),
         TEST(test_tied_lineages_are_not_answered),
