@@ -48,6 +48,14 @@ bool member_has_spare(const struct member *member)
     return member->config->etcd_readable && convert_is_needed(member->db_path);
 }
 
+const char *member_unlisted_peer_urls(const struct member *member, const struct kv *kv, struct arena *arena)
+{
+    const struct url_list *urls = &member->config->initial_advertise_peer_urls;
+    const struct kv_member *self = kv_member(kv, member->id);
+    const bool unlisted = member->config->has_own_peer_urls && self != NULL && survey_find(self, 1, 0, urls) == NULL;
+    return unlisted ? url_list_text(arena, urls) : NULL;
+}
+
 /* --- assembly ----------------------------------------------------------------------------------------------------- */
 
 static struct core_config core_settings(struct member *member, bool have_log)

@@ -58,6 +58,10 @@ void member_take_snapshot(struct member *member, const struct wal_contents *log)
 /* Closes the state machine and the database, if they are open. */
 void member_close_backend(struct member *member);
 
+/* The configured peer URLs, if they are not a default and the member list has none of them for this member. Otherwise
+ * NULL. The string is in the arena. */
+const char *member_unlisted_peer_urls(const struct member *member, const struct kv *kv, struct arena *arena);
+
 /* Exits if the database belongs to a cluster whose version is too new for this binary. */
 void member_check_cluster_version(const struct kv *kv);
 

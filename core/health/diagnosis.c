@@ -9,6 +9,7 @@ struct diagnosis diagnose(struct arena *arena, const struct diagnosis_member *me
     check_histories(&report);
     check_certificates(&report);
     check_connectivity(&report);
+    check_peer_urls(&report);
     check_clients(&report);
     check_audit_logs(&report);
     check_integrity(&report);

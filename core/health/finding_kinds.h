@@ -26,6 +26,7 @@
     X(PEER_CLUSTER_ID, "cluster-id-mismatch", WARNING, "cluster-id-mismatch")                                          \
     X(PEER_VERSION, "peer-version-refused", WARNING, "peer-refused")                                                   \
     X(PEER_REMOVED, "member-removed", WARNING, "peer-refused")                                                         \
+    X(PEER_URL_MISMATCH, "peer-url-mismatch", WARNING, "wrong-peer-urls")                                              \
     X(MEMBER_DOWN, "member-down", WARNING, "member-down")                                                              \
     X(MEMBER_NOT_STARTED, "member-not-started", WARNING, "member-down")                                                \
     X(MEMBER_UNREACHABLE, "member-unreachable", WARNING, "member-unreachable")                                         \

@@ -189,6 +189,12 @@ static const char *kedgectl(const struct choice *choice)
                         word(choice->arena, choice->kept->members[0]->client_url));
 }
 
+const char *histories_update_command(struct arena *arena, const Kedgepb__History *member)
+{
+    return arena_printf(arena, "kedgectl --endpoints=%s member update %" PRIx64 " --peer-urls=%s",
+                        word(arena, member->client_url), member->member_id, word(arena, member->unlisted_peer_urls));
+}
+
 static const char *add_again(const struct choice *choice, const Kedgepb__History *member)
 {
     struct arena *arena = choice->arena;
@@ -197,13 +203,17 @@ static const char *add_again(const struct choice *choice, const Kedgepb__History
         arena,
         "move the data directory of %s aside, run `%s member add %s --peer-urls=%s --auto-promote`, and "
         "start %s with the flags that it prints",
-        name, kedgectl(choice), name, word(arena, member->peer_urls), name);
+        name, kedgectl(choice), name,
+        word(arena, *member->unlisted_peer_urls != '\0' ? member->unlisted_peer_urls : member->peer_urls), name);
 }
 
 static const char *steps_with_quorum(const struct choice *choice)
 {
     struct arena *arena = choice->arena;
-    const char *text = "";
+    const Kedgepb__History *kept = choice->kept->members[0];
+    const char *text = kept->voters == 1 && *kept->unlisted_peer_urls != '\0'
+                           ? arena_printf(arena, "run `%s`; ", histories_update_command(arena, kept))
+                           : "";
     for (size_t i = 0; i < choice->foreign_count; i++) {
         const char *name = word(arena, choice->others[i]->name);
         /* `member replace` refuses to replace a member that serves. */

@@ -27,4 +27,7 @@ struct histories histories_of(struct arena *arena, const Kedgepb__History *const
 const char *histories_describe(struct arena *arena, struct histories histories);
 const char *histories_advice(struct arena *arena, struct histories histories);
 
+/* The command that puts the member's unlisted_peer_urls into the member list. */
+const char *histories_update_command(struct arena *arena, const Kedgepb__History *member);
+
 #endif

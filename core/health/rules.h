@@ -39,6 +39,7 @@ void check_files(struct report *report);
 void check_histories(struct report *report);
 void check_certificates(struct report *report);
 void check_connectivity(struct report *report); /* sets view->leader to 0 if the leader has lost its quorum */
+void check_peer_urls(struct report *report);
 void check_clients(struct report *report);
 void check_audit_logs(struct report *report);
 void check_integrity(struct report *report);

@@ -62,6 +62,7 @@ static const char *cluster_of_self(struct config *c)
 
 static void fill_defaults(struct config *c)
 {
+    c->has_own_peer_urls = strcmp(url_list_text(&c->arena, &c->initial_advertise_peer_urls), DEFAULT_URL_PEER) != 0;
     replace_default_host(c, &c->initial_advertise_peer_urls, &c->listen_peer_urls, DEFAULT_URL_PEER);
     if (strcmp(c->name, "default") != 0 && strcmp(c->initial_cluster, CONFIG_INITIAL_CLUSTER) == 0) {
         c->initial_cluster = cluster_of_self(c);

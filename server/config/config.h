@@ -74,6 +74,7 @@ struct config {
     struct config_discovery discovery;
     bool strict_reconfig_check, pre_vote, initial_election_tick_advance;
     int64_t max_learners;
+    bool has_own_peer_urls; /* initial_advertise_peer_urls is not a default */
     bool force_new_cluster, repeat_force_new_cluster;
 
     const char *auth_token;

@@ -40,6 +40,10 @@ static void complete(struct vitals_host *host, Kedgepb__Vitals *vitals, struct a
 {
     struct host_facts *facts = container_of(host, struct host_facts, host);
     vitals->cluster_name = arena_printf(arena, "%s", facts->peers->member->config->cluster_name);
+    const char *unlisted = member_unlisted_peer_urls(facts->peers->member, core_kv(facts->vitals->core), arena);
+    if (unlisted != NULL) {
+        vitals->history->unlisted_peer_urls = arena_printf(arena, "%s", unlisted);
+    }
     vitals->backups = backup_report(&facts->backups, arena);
     cert_expiry_report(facts->expiry, vitals, arena);
     trust_report(&facts->trust, vitals, arena);

@@ -439,12 +439,11 @@ static void take_remotes(struct member *member, const struct survey *survey)
 static void warn_about_peer_urls(struct member *member)
 {
     struct arena *arena = &member->arena;
-    const struct url_list *urls = &member->config->initial_advertise_peer_urls;
-    const struct kv_member *self = kv_member(member->kv, member->id);
-    if (self != NULL && survey_find(self, 1, 0, urls) == NULL) {
+    const char *urls = member_unlisted_peer_urls(member, member->kv, arena);
+    if (urls != NULL) {
         log_warn("the member list has other peer URLs for this member than its flags, so no member could join",
                  log_str("advice", arena_printf(arena, "run `kedgectl member update %" PRIx64 " --peer-urls=%s`",
-                                                member->id, shell_quote(arena, url_list_text(arena, urls)))));
+                                                member->id, shell_quote(arena, urls))));
     }
 }
 
@@ -473,7 +472,7 @@ static void hand_over(struct member *member, struct start *start)
     if (member->config->force_new_cluster && start->forced.last_index == 0 && !start->is_new) {
         force_flag_ignored(member);
     }
-    if (start->forced.last_index != 0) {
+    if (start->forced.last_index != 0 || kv_voter_count(member->kv) == 1) {
         warn_about_peer_urls(member);
     }
     remove_bootstrap_file(member->config);

@@ -60,6 +60,14 @@ static void set_up_certificates(struct member *member)
     member->vitals.n_certificates = CERTIFICATES;
 }
 
+static void configure_other_peer_url(size_t index)
+{
+    static Kedgepb__History history = KEDGEPB__HISTORY__INIT;
+    history.peer_urls = "http://localhost:2380";
+    history.unlisted_peer_urls = "http://a:1";
+    m[index].vitals.history = &history;
+}
+
 static void set_up_member(size_t index)
 {
     struct member *member = &m[index];
@@ -432,6 +440,13 @@ static const char *cause_others(enum finding_kind kind)
         m[A].vitals.leader_changes = 6;
         m[A].vitals.leader_transfers = 2;
         return "warning/ The leader changed 4 times";
+    case FINDING_PEER_URL_MISMATCH:
+        configure_other_peer_url(A);
+        count = 1;
+        m[A].vitals.leader = FIRST_ID + A;
+        m[A].vitals.n_links = 0;
+        return "warning/a a is a cluster of one at http://localhost:2380, but is configured with the peer URL "
+               "http://a:1";
     case FINDING_CLOCK_SKEW:
         members[A].clock_ahead_ms = -9000;
         return "warning/a The clock of a is 9 s behind";
@@ -463,6 +478,13 @@ static void test_every_kind_is_produced_alone(void **state)
         int length = (int)strcspn(want, " ");
         expect(arena_printf(&arena, "%s/%.*s", finding_kinds[kind].name, length, want), want + length + 1);
     }
+}
+
+static void test_another_peer_url_is_no_finding_while_peers_connect(void **state)
+{
+    (void)state;
+    configure_other_peer_url(A);
+    expect("", "Healthy");
 }
 
 /* --- the guide ---------------------------------------------------------------------------------------------------- */
@@ -854,6 +876,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_every_kind_is_produced_alone, set_up),
+        cmocka_unit_test(test_another_peer_url_is_no_finding_while_peers_connect),
         cmocka_unit_test(test_the_guide_has_every_kind_and_alert),
         cmocka_unit_test_setup(test_either_side_alone_reports_both_histories, set_up),
         cmocka_unit_test_setup(test_the_caller_finds_histories_that_do_not_know_of_each_other, set_up),
