@@ -13,6 +13,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 struct snapshot_input {
@@ -105,6 +106,10 @@ static int open_file(struct snapshot_input *input)
     if (object_url_is_remote(input->path)) {
         return fetch(input);
     }
+    struct stat info;
+    if (stat(input->path, &info) == 0 && (S_ISFIFO(info.st_mode) || S_ISSOCK(info.st_mode))) {
+        return fail(input, ERR_INVALID, "a snapshot cannot be read from a pipe: save it to a file first");
+    }
     int failed = -snapshot_file_open(&input->file, input->path);
     input->error_number = failed;
     input->source = &input->file.source;
@@ -118,12 +123,38 @@ static int unwrap(struct snapshot_input *input, const struct age_keys *keys)
     return error == 0 ? 0 : fail(input, error, input->wrapping.reason);
 }
 
+static int refuse_archive(struct snapshot_input *input)
+{
+    static const struct {
+        uint64_t offset;
+        const char *magic, *message;
+    } formats[] = {
+        {0, "\x1f\x8b", "the file is compressed with gzip: decompress it first (gzip -d)"},
+        {0, "BZh", "the file is compressed with bzip2: decompress it first (bzip2 -d)"},
+        {0, "\3757zXZ", "the file is compressed with xz: decompress it first (xz -d)"},
+        {0, "\x04\x22\x4d\x18", "the file is compressed with lz4: decompress it first (lz4 -d)"},
+        {0, "PK\3\4", "the file is a zip archive: extract the snapshot first (unzip)"},
+        {257, "ustar", "the file is a tar archive: extract the snapshot first (tar -xf)"},
+    };
+    struct snapshot_source *source = input->source;
+    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
+        const size_t len = strlen(formats[i].magic);
+        uint8_t found[8];
+        int ignored; /* a read error here will recur, and be reported, later */
+        if (source->size >= formats[i].offset + len &&
+            source->read(source, formats[i].offset, found, len, &ignored) == 0 &&
+            memcmp(found, formats[i].magic, len) == 0) {
+            return fail(input, ERR_CORRUPT_DATA, formats[i].message);
+        }
+    }
+    return 0;
+}
+
 int snapshot_input_open(const char *path, struct snapshot_source *source, const struct age_keys *keys, bool verify,
                         struct snapshot_input **out)
 {
     enum { SECTOR = 512, CHECKSUM = 32 };
     struct snapshot_input *input = mem_zalloc(sizeof *input);
-    int ignored; /* a read error here will recur, and be reported, below */
     *out = input;
     struct arena arena = {0};
     input->path = mem_strdup(path);
@@ -139,10 +170,8 @@ int snapshot_input_open(const char *path, struct snapshot_source *source, const 
         input->kind = SNAPSHOT_INPUT_LMDB;
         return open_backend(input);
     }
-    if (source == NULL && snapshot_source_starts_with(input->source, "\x1f\x8b", &ignored) > 0) {
-        return fail(input, ERR_CORRUPT_DATA, "the file is compressed with gzip: decompress it first (gzip -d)");
-    }
     error = unwrap(input, keys);
+    error = error != 0 || source != NULL ? error : refuse_archive(input);
     if (error != 0) {
         return error;
     }

@@ -217,7 +217,7 @@ static void print_dry(struct cli_call *call, const struct snapshot_restore_confi
 
 /* --- restoring ---------------------------------------------------------------------------------------------------- */
 
-/* A file without a checksum is either a copy of a member's db file or the wrong file. */
+/* A file without a checksum is a copy of a member's db file, a snapshot of the wrong length, or the wrong file. */
 static const char *missing_hash_hint(const struct snapshot_restore_config *config)
 {
     static const uint8_t magic[] = {0xed, 0xda, 0x0c, 0xed}; /* bbolt's, after the page header */
@@ -227,7 +227,12 @@ static const char *missing_hash_hint(const struct snapshot_restore_config *confi
         return "";
     }
     bool backend = fread(begin, 1, sizeof begin, file) == sizeof begin && memcmp(begin + 16, magic, sizeof magic) == 0;
+    bool whole_sectors = fseeko(file, 0, SEEK_END) == 0 && ftello(file) % 512 == 0;
     fclose(file);
+    if (backend && !whole_sectors) {
+        return cli_advice(
+            " (the file is truncated, or a pipe or terminal has added text to it: save or copy it again)");
+    }
     return backend ? " (a copy of member/snap/db has no hash: pass --skip-hash-check)"
                    : cli_advice(" (the file does not look like a snapshot: is it the right file?)");
 }

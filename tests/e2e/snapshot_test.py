@@ -3,9 +3,9 @@
 that take nothing, a server that stops; kedgeutl snapshot status of whole and damaged files."""
 
 import concurrent.futures
-import gzip
 import hashlib
 import os
+import shutil
 import threading
 import time
 
@@ -167,13 +167,18 @@ def test_status_names_the_place_of_damage(member, folder):
     check(kedgeutl("snapshot", "status", path) == (1, "", "Error: invalid database\n"), "junk")
 
 
-def test_a_file_packed_with_gzip_is_told_to_be_one(member, folder):
-    path = os.path.join(folder, "backup.db.gz")
-    with gzip.open(path, "wb") as f:
+def test_archives_and_pipes_are_named_as_such(member, folder):
+    causes = {f"{folder}/pipe": "a snapshot cannot be read from a pipe"}
+    os.mkfifo(f"{folder}/pipe")
+    with open(f"{folder}/backup.db", "wb") as f:
         f.write(bytes(100000))
-    for command in (["snapshot", "status", path], ["snapshot", "restore", path, "--dry-run"], ["hashkv", path]):
-        status, _, errors = kedgeutl(*command)
-        check(status == 1 and f"{path}: the file is compressed with gzip" in errors, f"{command}: {status} {errors}")
+    for kind, cause in {"zip": "a zip archive", "tar": "a tar archive", "gztar": "compressed with gzip", "bztar": "compressed with bzip2",
+                        "xztar": "compressed with xz"}.items():
+        causes[shutil.make_archive(f"{folder}/backup", kind, folder, "backup.db")] = f"the file is {cause}"
+    for path, cause in causes.items():
+        for command in (["snapshot", "status", path], ["snapshot", "restore", path, "--dry-run"], ["hashkv", path]):
+            status, _, errors = kedgeutl(*command)
+            check(status == 1 and f"{path}: {cause}" in errors, f"{command}: {status} {errors}")
 
 
 on_one_member(tally.scenarios(globals()), folders=True)
