@@ -18,6 +18,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define FIRST_YEAR_S INT64_C(1767225600) /* 2026 */
+#define REVISIONS_PER_SECOND 10000
+
 enum restore_phase { RESTORE_BEGIN, RESTORE_ROWS, RESTORE_OVER };
 
 struct snapshot_restore {
@@ -108,6 +111,7 @@ static int begin_build(struct snapshot_restore *r)
                                                  .new_cluster = true,
                                                  .disable_auth = r->config.disable_auth,
                                                  .bump_revision = r->config.bump_revision,
+                                                 .min_revision = r->config.min_revision,
                                                  .threaded = r->config.into == NULL};
     int error = r->config.into != NULL ? 0 : restore_place_make(&r->place);
     if (error != 0) {
@@ -216,7 +220,8 @@ static void take_facts(struct snapshot_restore *r, const struct kv_validation_fa
     result->revision = result->source_revision = facts->revision;
     result->compact_revision = facts->compact_revision;
     if (by > 0) {
-        result->revision = result->compact_revision = result->status.revision + (int64_t)by;
+        const int64_t bumped = result->status.revision + (int64_t)by;
+        result->revision = result->compact_revision = bumped > r->config.min_revision ? bumped : r->config.min_revision;
     }
     result->leases = facts->leases;
     result->users = facts->users;
@@ -286,6 +291,11 @@ static int finish(struct snapshot_restore *r)
 }
 
 /* --- public functions --------------------------------------------------------------------------------------------- */
+
+int64_t snapshot_restore_clock_revision(int64_t now_s)
+{
+    return (now_s - FIRST_YEAR_S) * REVISIONS_PER_SECOND;
+}
 
 struct snapshot_restore *snapshot_restore_new(const struct snapshot_restore_config *config)
 {

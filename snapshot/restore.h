@@ -52,6 +52,7 @@ struct snapshot_restore_config {
     /* Adds this to the latest revision and marks all revisions up to the result as compacted, so that no client sees
      * a revision twice with different data. 0 = revisions continue where the file ends. */
     uint64_t bump_revision;
+    int64_t min_revision; /* raises a bump that would end below this revision */
     /* Restores the state at this revision, which must be between the file's last compaction and its end. Leases that
      * have ended since are granted again (kv/recovery/as_of_revision.h). Users, roles and alarms are the file's. 0 =
      * the latest. */
@@ -81,9 +82,11 @@ struct snapshot_restore_config {
 };
 
 /* The amount for --bump-revision=auto. etcd's documentation recommends it: a week of 1,500 writes per second. A restore
- * from a single file always uses exactly this, so that members restored at different times agree. A restore from a
- * backup destination may use a multiple (backup_bump). */
+ * from a backup destination may use a multiple (backup_bump). */
 #define SNAPSHOT_RESTORE_BUMP_AUTO UINT64_C(1000000000)
+
+/* A minimum for a bumped revision that grows with the time, for when nothing records how far an earlier restore went. */
+int64_t snapshot_restore_clock_revision(int64_t now_s);
 
 /* The directory in an existing data directory in which the new data is built. */
 #define SNAPSHOT_RESTORE_STAGE "restore.part"

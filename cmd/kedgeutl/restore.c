@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { STEP_ROWS = 100000 };
@@ -30,7 +31,7 @@ const struct cli_flag commands_restore_flags[] = {
     {"skip-hash-check", 0, CLI_BOOL, "false", NULL, false,
      "accept a file without a trailing SHA-256, such as a copy of a member's db file"},
     {"bump-revision", 0, CLI_STRING, "0", NULL, false,
-     "add this to the latest revision; auto: add a multiple of 1000000000 and mark it compacted"},
+     "add this to the latest revision; auto: add at least 1000000000 and mark it compacted"},
     {"mark-compacted", 0, CLI_BOOL, "false", NULL, false, "mark all revisions up to the bumped revision as compacted"},
     RESTORE_POINT_FLAGS,
     {"raft-index", 0, CLI_INT64, "0", NULL, false,
@@ -64,11 +65,16 @@ const char commands_restore_about[] =
 
 /* --- arguments ---------------------------------------------------------------------------------------------------- */
 
+static bool bumps_automatically(struct cli_call *call)
+{
+    return strcmp(cli_string(call, "bump-revision"), "auto") == 0;
+}
+
 /* --bump-revision=auto implies --mark-compacted. */
 static int find_bump(struct cli_call *call, uint64_t *bump)
 {
     const char *text = cli_string(call, "bump-revision");
-    bool automatic = strcmp(text, "auto") == 0, mark = cli_bool(call, "mark-compacted");
+    bool automatic = bumps_automatically(call), mark = cli_bool(call, "mark-compacted");
     const char *error = automatic ? NULL : gotext_uint(&call->arena, text, 0, 64, bump);
     if (error != NULL) {
         return cli_fail(CLI_ERROR, "invalid argument %s for \"--bump-revision\" flag: %s",
@@ -136,7 +142,8 @@ static void log_result(const struct snapshot_restore_config *config, const struc
 {
     if (config->bump_revision > 0) {
         log_info("bumping latest revision", log_int("latest-revision", result->status.revision),
-                 log_uint("bump-amount", config->bump_revision), log_int("new-latest-revision", result->revision));
+                 log_int("bump-amount", result->revision - result->status.revision),
+                 log_int("new-latest-revision", result->revision));
         log_info("marking revision compacted", log_int("revision", result->compact_revision));
     }
     for (size_t i = 0; i < config->member_count; i++) {
@@ -159,6 +166,21 @@ static void log_hint(const struct snapshot_restore_config *config, const struct 
                  log_int("revision", result->revision), log_str("hint", HINT));
     } else {
         log_info("revisions were not bumped", log_int("revision", result->revision), log_str("hint", HINT));
+    }
+}
+
+static void warn_of_small_bump(struct cli_call *call, const struct snapshot_restore_config *config,
+                               const struct restore_point *past, const struct snapshot_restore_result *result)
+{
+    const int64_t needed = snapshot_restore_clock_revision(time(NULL));
+    if (bumps_automatically(call) && past->plan.lineage == NULL && config->member_count > 1 &&
+        result->revision < needed) {
+        log_warn("if the cluster was restored or recovered after this snapshot, clients have seen higher revisions",
+                 log_int("revision", result->revision),
+                 log_str("hint", arena_printf(&call->arena,
+                                              "in that case, restore every member with --bump-revision=%" PRId64
+                                              " --mark-compacted",
+                                              needed - result->status.revision)));
     }
 }
 
@@ -257,6 +279,7 @@ static int run(struct cli_call *call, const struct snapshot_restore_config *conf
         log_restore(call, config, "restored snapshot");
         warn_of_bare_database(past, result);
         log_hint(config, result);
+        warn_of_small_bump(call, config, past, result);
         restore_report(call, config, past, result);
     }
     snapshot_restore_free(restore);
@@ -289,6 +312,18 @@ static int find_aim(struct cli_call *call, struct backup_restore_goal *aim)
     return status;
 }
 
+/* A file does not show how far a later `kedgeutl restore` or `recover` has bumped the revision, but the clock does.
+ * Several members cannot use it: each runs this command at another time, and they must agree. */
+static void choose_bump(struct snapshot_restore_config *config, const struct restore_point *past)
+{
+    if (past->plan.lineage != NULL) {
+        config->bump_revision = backup_bump(&past->destination.catalog, past->plan.lineage, past->reached.revision,
+                                            SNAPSHOT_RESTORE_BUMP_AUTO);
+    } else if (config->member_count == 1) {
+        config->min_revision = snapshot_restore_clock_revision(time(NULL));
+    }
+}
+
 static int restore_past(struct cli_call *call, struct snapshot_restore_config *config)
 {
     struct restore_point past = {0};
@@ -301,9 +336,8 @@ static int restore_past(struct cli_call *call, struct snapshot_restore_config *c
         config->keys = past.keys;
         config->at_revision = past.at_revision;
         config->parent_lineage = past.backup != NULL ? past.backup->lineage.id : 0;
-        if (past.plan.lineage != NULL && strcmp(cli_string(call, "bump-revision"), "auto") == 0) {
-            config->bump_revision = backup_bump(&past.destination.catalog, past.plan.lineage, past.reached.revision,
-                                                SNAPSHOT_RESTORE_BUMP_AUTO);
+        if (bumps_automatically(call)) {
+            choose_bump(config, &past);
         }
         status = run(call, config, &past);
     }

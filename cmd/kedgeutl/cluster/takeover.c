@@ -19,8 +19,6 @@
 #include <unistd.h>
 
 #define STEP_ROWS 100000
-#define FIRST_YEAR_S INT64_C(1767225600) /* 2026 */
-#define REVISIONS_PER_SECOND 10000
 
 /* A member that fails the TLS handshake is running, and only its state is unknown. */
 static const char *hidden_quorum(const struct site *site)
@@ -195,7 +193,7 @@ static uint64_t choose_bump(const struct site *site, const struct takeover *t)
     for (size_t i = 0; i < site->reply_count; i++) {
         highest = site->replies[i].status.revision > highest ? site->replies[i].status.revision : highest;
     }
-    const int64_t by_clock = (time(NULL) - FIRST_YEAR_S) * REVISIONS_PER_SECOND - t->revision;
+    const int64_t by_clock = snapshot_restore_clock_revision(time(NULL)) - t->revision;
     const uint64_t by_data = backup_bump_above(highest, t->revision, SNAPSHOT_RESTORE_BUMP_AUTO);
     return by_clock > 0 && (uint64_t)by_clock > by_data ? (uint64_t)by_clock : by_data;
 }
