@@ -73,6 +73,11 @@ class Cluster:
             time.sleep(0.02)
         raise AssertionError(f"no leader within {wait} s")
 
+    def raise_term(self):
+        """Transfers leadership until the term is well above that of a new cluster."""
+        for member in self.members * 3:
+            wait_for("a transfer", lambda member=member: kedgectl("move-leader", member.name, endpoints=self.endpoints).status == 0)
+
     def followers(self):
         leader = self.leader()
         return [m for m in self.running() if m is not leader]

@@ -58,6 +58,15 @@ class Member:
             stdout=self.log, stderr=self.log,
             env=programs.environment(**self.environment))
 
+    def config_flag(self):
+        """For `kedgeutl restore` and `recover`: writes the member's name, directory and URLs to a configuration file."""
+        path, client = f"{self.data}.yaml", f"{self.scheme}://{self.endpoint}"
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(f"name: {self.name}\ndata-dir: {self.data}\ninitial-cluster: {self.initial}\n"
+                       f"initial-advertise-peer-urls: {self.peer_url}\nlisten-peer-urls: {self.peer_url}\n"
+                       f"listen-client-urls: {client}\nadvertise-client-urls: {client}\n")
+        return f"--config-file={path}"
+
     def get(self, path, timeout=60):
         """The text of an HTTP page, such as /metrics. Raises OSError unless its status is 200."""
         with urllib.request.urlopen((self.pages or f"http://{self.endpoint}") + path, timeout=timeout) as response:

@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 # Only in make prove: it needs Patroni and PostgreSQL, and takes minutes.
 """Patroni keeps two PostgreSQL servers with three members as its store, and does the same with three of etcd's where that is built: one
-leads while it renews its lease, also over the death of the members' leader; when it dies the other one leads.
-`tests/prove patroni-and-apisix` installs Patroni."""
+leads while it renews its lease, also over the death of the members' leader; when it dies the other one leads. Left running, it accepts writes
+again after `kedgeutl restore` and `recover`. `tests/prove patroni-and-apisix` installs Patroni. Arguments select scenarios by name."""
 
+import contextlib
 import glob
 import json
 import os
@@ -11,10 +12,14 @@ import pwd
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
+import time
+import urllib.request
 
 import yaml
 
+import findings
 import programs
 import tally
 from cluster import Cluster
@@ -67,6 +72,11 @@ class Node:
         done = subprocess.run(**self.python(f"{PATRONI}/bin/patronictl", "-c", self.config, "list", "-f", "json"), capture_output=True,
                               text=True, timeout=60, check=False)
         return {row["Member"]: (row["Role"], row["State"]) for row in json.loads(done.stdout or "[]")}
+
+    def store_last_seen(self):
+        """When it last had a response from the cluster, in seconds since 1970."""
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.rest}/patroni", timeout=60) as response:
+            return json.load(response)["dcs_last_seen"]
 
     def sql(self, text):
         return programs.run("/usr/bin/psql", "-XAtc", text, f"host=127.0.0.1 port={self.port} user=admin dbname=postgres").out.strip()
@@ -132,7 +142,9 @@ def fails_over(cluster, nodes):
     wait_for("the first one follows", lambda: leads(nodes, second), 60)
 
 
-def test_patroni(program):
+@contextlib.contextmanager
+def running(program=None):
+    """A cluster, a primary and a replica."""
     cluster = Cluster(program=program)
     folder = tempfile.mkdtemp(prefix="kedge-e2e.", dir="/tmp")
     owner = pwd.getpwnam("postgres") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
@@ -144,8 +156,7 @@ def test_patroni(program):
         wait_for("one leads", lambda: nodes[0].list().get("pg1") == ("Leader", "running"), 60)
         nodes[1].start()
         wait_for("the other one follows", lambda: leads(nodes, nodes[0]), 60)
-        stays(cluster, nodes)
-        fails_over(cluster, nodes)
+        yield cluster, nodes
     except BaseException:
         print("\n".join(f"--- {node.name}\n{node.last_words()}" for node in nodes if node.process))
         raise
@@ -156,8 +167,44 @@ def test_patroni(program):
         shutil.rmtree(folder)
 
 
+def test_failover(program):
+    with running(program) as (cluster, nodes):
+        stays(cluster, nodes)
+        fails_over(cluster, nodes)
+
+
+def test_writes_resume(command):
+    """Since 4.0.6, Patroni rejects a member whose Raft term is lower than one that it has seen under the same cluster ID."""
+    with running() as (cluster, nodes):
+        first = cluster.members[0]
+        snapshot = os.path.join(first.folder, "snapshot.db")
+        check_equal("a table", nodes[0].sql("CREATE TABLE t (a int)"), "CREATE TABLE")
+        programs.said(first, "snapshot", "save", snapshot)
+        cluster.raise_term()
+        raised = time.time()
+        wait_for("Patroni in the new term", lambda: all(node.store_last_seen() > raised + 2 for node in nodes), pause=0.2)
+        for member in cluster.members:
+            member.kill()
+        wait_for("a read-only PostgreSQL", lambda: nodes[0].sql("SELECT pg_is_in_recovery()") == "t", pause=0.2)
+
+        arguments = [snapshot, "--require-majority"] if command == "restore" else []
+        result = programs.kedgeutl(command, *arguments, first.config_flag())
+        check_equal(f"{command}: {result}", result.status, 0)
+        if command == "restore":
+            first.begin()
+            wait_for("the restored member", lambda: findings.overview(first), pause=0.1)
+            for member in cluster.members[1:]:
+                member.begin()
+        else:
+            first.start()
+        wait_for("a write", lambda: any(node.sql("INSERT INTO t VALUES (1)") == "INSERT 0 1" for node in nodes), TTL + 70, pause=0.5)
+
+
 if not os.environ.get("CLIENTS_ALL") or not os.path.isdir(PATRONI) or not POSTGRES:
     tally.skip_all("takes minutes, Patroni and PostgreSQL (tests/prove patroni-and-apisix)")
-for server in [programs.KEDGE] + [programs.ETCD] * programs.is_there(programs.ETCD):
-    tally.scenario(test_patroni, server, name=f"Patroni with {os.path.basename(server)}")
+scenarios = {"kedge": (test_failover, programs.KEDGE), "restore": (test_writes_resume, "restore"), "recover": (test_writes_resume, "recover")}
+if programs.is_there(programs.ETCD):
+    scenarios["etcd"] = test_failover, programs.ETCD
+for chosen in sys.argv[1:] or scenarios:
+    tally.scenario(*scenarios[chosen], name=f"Patroni with {chosen}")
 tally.end()

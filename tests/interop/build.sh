@@ -5,8 +5,9 @@
 # runners always go through the compiler's cache.
 #
 #   build.sh              all of these
-#   build.sh older        etcd 3.5 and 3.6 as well (etcd35/ and etcd36/ hold
-#                         their pins), for the tests in migrate/
+#   build.sh older        etcd and etcdutl 3.5 and 3.6 as well (etcd35/ and
+#                         etcd36/ hold their pins), for the tests in migrate/
+#                         and tests/e2e/restore_tools_test.py
 #   build.sh etcd36       etcd 3.6 as well
 #   build.sh robustness   etcd's robustness suite and etcd 3.6 as well, for
 #                         robustness/run
@@ -47,10 +48,10 @@ mkdir -p "$bin"
 
 # build NAME PACKAGE: compiles beside the target and renames, so that a
 # program is never seen half written by another build that runs meanwhile.
-# Without inlining, Go compiles in half the time; no benchmark uses those two.
+# Without inlining, Go compiles in half the time; no benchmark uses those.
 build() {
 	case $1 in
-	versitygw | etcd36) nice go build -gcflags='all=-l -dwarf=false' -gcflags=std= -ldflags=-w -o "$bin/.$1.$$" "$2" ;;
+	versitygw | etcd36 | etcdutl3?) nice go build -gcflags='all=-l -dwarf=false' -gcflags=std= -ldflags=-w -o "$bin/.$1.$$" "$2" ;;
 	*) nice go build -o "$bin/.$1.$$" "$2" ;;
 	esac
 	mv "$bin/.$1.$$" "$bin/$1"
@@ -95,6 +96,8 @@ official etcdctl . go.etcd.io/etcd/etcdctl/v3
 official etcdutl . go.etcd.io/etcd/etcdutl/v3
 if wants older; then
 	official etcd35 etcd35 go.etcd.io/etcd/server/v3
+	official etcdutl35 etcd35 go.etcd.io/etcd/etcdutl/v3
+	official etcdutl36 etcd36 go.etcd.io/etcd/etcdutl/v3
 fi
 if wants older || wants etcd36; then
 	official etcd36 etcd36 go.etcd.io/etcd/server/v3
