@@ -26,6 +26,22 @@ static bool is_backpressured(struct core *core)
            watch_backlog_bytes(core->hub) > CORE_MAX_PENDING_BYTES || kv_cluster_too_new(core->kv);
 }
 
+/* If most clocks are behind this member's, its own is the wrong one. */
+static bool has_slow_clock(void *arg, uint64_t request_id)
+{
+    struct core *core = arg;
+    size_t count, behind = 0;
+    bool is_proposer_behind = false;
+    const struct kv_member *members = kv_members(core->kv, &count);
+    for (size_t i = 0; i < count && core->env->clock_is_behind != NULL; i++) {
+        if (core->env->clock_is_behind(core->env, members[i].id)) {
+            behind++;
+            is_proposer_behind |= (members[i].id & 0xffff) == request_id >> 48; /* see core_next_id */
+        }
+    }
+    return is_proposer_behind && behind <= count / 2;
+}
+
 /* Starts to apply the next entry. False if there is none, apply is paused, or it must be read from the WAL first. */
 static bool start_entry(struct core *core)
 {
@@ -46,6 +62,8 @@ static bool start_entry(struct core *core)
         .now_ms = core->now_ms,
         .wall_s = core->wall_ms / 1000,
         .late = !core_ready(core) || core->now_ms < core->apply.late_until_ms,
+        .has_slow_clock = has_slow_clock,
+        .clock_arg = core,
     };
     core->apply.begun_ns = core->clock_ns;
     core->apply.foreign = false;

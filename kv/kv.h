@@ -248,6 +248,9 @@ struct kv_apply {
     int64_t wall_s;              /* Unix time, for the timeline; 0 = record no time */
     bool late;                   /* this member is catching up, so the entry may be much older than wall_s */
     struct kv_deferred deferred; /* of the response; set above_bytes together with `wanted` */
+    /* Whether the member that proposed this request has a slow clock. May be NULL. */
+    bool (*has_slow_clock)(void *arg, uint64_t request_id);
+    void *clock_arg;
 
     /* out, after kv_apply_begin. A long entry needs a few more steps to be decoded, which change nothing. */
     uint64_t request_id;                              /* identifies the waiting request; 0 for an empty entry */

@@ -2,12 +2,24 @@
 #include "base/canary.h"
 #include "kv/kv_impl.h"
 
-/* A request has the time of its proposal, unless etcd or an older kedge proposed it. The time of the apply replaces a
- * missing time, and one from a clock that is ahead. */
+/* A request has the time of its proposal, unless etcd or an older kedge proposed it. Returns 0 if it has none, or one from
+ * a slow clock, which would put the write into a restore to an earlier time. */
+static int64_t proposal_time_s(const struct kv_apply *apply)
+{
+    const Etcdserverpb__RequestHeader *header = apply->request->header;
+    if (header == NULL || CANARY(WRITES_DATED_BY_APPLY)) {
+        return 0;
+    }
+    const bool is_backdated = header->time < apply->wall_s && apply->has_slow_clock != NULL &&
+                              apply->has_slow_clock(apply->clock_arg, apply->request_id);
+    return is_backdated ? 0 : header->time;
+}
+
+/* The time of the apply replaces a missing time, and one from a clock that is ahead. */
 void kv_note_time(struct kv *kv, const struct kv_apply *apply)
 {
     const Etcdserverpb__InternalRaftRequest *request = apply->request;
-    const int64_t proposed_s = request->header != NULL && !CANARY(WRITES_DATED_BY_APPLY) ? request->header->time : 0;
+    const int64_t proposed_s = proposal_time_s(apply);
     struct moment moment = {.time_s = apply->wall_s, .index = kv->applied_index, .revision = kv->revision};
     if (proposed_s <= 0) {
         moment.late = apply->late && !CANARY(WRITES_DATED_BY_APPLY);

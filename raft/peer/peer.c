@@ -70,6 +70,11 @@ void peer_active(struct peer *peer)
         uint64_t now = loop_now_ms(peer->transport->config.loop);
         peer->active_since_ms = now == 0 ? 1 : now;
         log_info("peer became active", log_hex("peer-id", peer->id));
+        /* Its host may have booted with a wrong clock. A peer that flaps must not cause a probe each time. */
+        if (!peer->remote && now >= peer->probe.extra_after_ms) {
+            peer->probe.extra_after_ms = now + PEER_PROBE_MS;
+            probe_send(&peer->probe);
+        }
     }
 }
 
@@ -94,6 +99,12 @@ uint64_t peer_active_since_ms(const struct peer_transport *t, uint64_t id)
 {
     const struct peer *peer = peer_find(t, id);
     return peer == NULL ? 0 : peer->active_since_ms;
+}
+
+bool peer_clock_is_behind(const struct peer_transport *t, uint64_t id)
+{
+    const struct peer *peer = peer_find(t, id);
+    return peer != NULL && peer->probe.clock_is_behind;
 }
 
 uint64_t peer_round_trip_ns(const struct peer_transport *t, uint64_t id)

@@ -152,6 +152,8 @@ struct peer_counts {
     } snapshots_out, snapshots_in;
 };
 const struct peer_counts *peer_counts(const struct peer_transport *t, uint64_t id); /* NULL = unknown member */
+/* Whether the last probe found the member's clock more than 250 ms behind this host's. */
+bool peer_clock_is_behind(const struct peer_transport *t, uint64_t id);
 /* Round trip of the last probe in nanoseconds, 0 = none yet. */
 uint64_t peer_round_trip_ns(const struct peer_transport *t, uint64_t id);
 

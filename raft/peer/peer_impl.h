@@ -146,6 +146,8 @@ struct probe {
     char answer[128];
     size_t answer_len;
     bool unhealthy;
+    bool clock_is_behind;
+    uint64_t extra_after_ms; /* a new connection causes no probe before then */
 };
 
 void probe_init(struct probe *probe, struct peer *peer);

@@ -6,6 +6,7 @@
 #include "raft/peer/peer_impl.h"
 
 #define DRIFT_NS INT64_C(1000000000) /* more clock skew than this is logged */
+#define BEHIND_NS (DRIFT_NS / 4)
 
 /* "Now":"2026-11-23T02:06:30.123456789Z"; false if it is missing, or not between 1970 and 2262. */
 static bool parse_now(const char *answer, int64_t *out_ns)
@@ -66,6 +67,8 @@ static void on_done(struct http1_client *client, const char *failure)
     probe->unhealthy = false;
     probe->peer->round_trip_ns = round_trip;
     histogram_observe(&probe->peer->counts.trips, round_trip);
+    /* The peer read its clock after the request was sent, so no delay can look like a slow clock. */
+    probe->clock_is_behind = there < probe->asked_wall_ns - BEHIND_NS;
     int64_t drift = probe->asked_wall_ns + (int64_t)(round_trip / 2) - there;
     if (drift > DRIFT_NS || drift < -DRIFT_NS) {
         log_warn("prober found high clock drift", log_str("round-tripper-name", "ROUND_TRIPPER_RAFT_MESSAGE"),

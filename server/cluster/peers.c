@@ -153,6 +153,12 @@ static uint64_t active_since_ms(struct core_env *env, uint64_t id)
                              : peer_active_since_ms(transport, id); /* the core takes one more turn after peers_stop */
 }
 
+static bool clock_is_behind(struct core_env *env, uint64_t id)
+{
+    const struct peer_transport *transport = of_env(env)->transport;
+    return transport != NULL && peer_clock_is_behind(transport, id);
+}
+
 struct asking {
     struct peer_call peer;
     struct core_peer_call *core_call;
@@ -384,6 +390,7 @@ void peers_start(struct peers *peers, struct member *member, void (*removed)(voi
     env->send_snapshot = send_snapshot;
     env->members_changed = members_changed;
     env->active_since_ms = active_since_ms;
+    env->clock_is_behind = clock_is_behind;
     env->peer_call = peer_call;
     env->peer_call_cancel = peer_call_cancelled;
     for (size_t i = 0; i < member->remote_count; i++) {
