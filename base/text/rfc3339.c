@@ -1,48 +1,87 @@
-/* RFC 3339 timestamps. */
+/* RFC 3339 timestamps, and their other spellings in logs and file names. */
 #include "base/text/rfc3339.h"
 
 #include <stdbool.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #define DIGITS "0123456789"
 
-/* Digits after the ninth are ignored. */
-static const char *take_fraction(const char *text, int64_t *nanoseconds)
+static bool take_any(const char **text, const char *characters)
 {
-    size_t digits = strspn(text, DIGITS);
-    int64_t unit = 100000000;
-    for (size_t i = 0; i < digits; i++, unit /= 10) {
-        *nanoseconds += (text[i] - '0') * unit;
-    }
-    return digits == 0 ? NULL : text + digits;
+    const bool found = **text != '\0' && strchr(characters, **text) != NULL;
+    *text += found;
+    return found;
 }
 
-static const char *take_zone(const char *text, int64_t *ahead_s)
+static bool take_number(const char **text, int min_digits, int max_digits, int *out)
 {
-    if (*text == 'Z') {
-        return text + 1;
+    int digits = 0;
+    for (*out = 0; digits < max_digits && take_any(text, DIGITS); digits++) {
+        *out = *out * 10 + ((*text)[-1] - '0');
     }
-    if ((*text != '+' && *text != '-') || strspn(text + 1, DIGITS) != 2 || text[3] != ':' ||
-        strspn(text + 4, DIGITS) < 2) {
-        return NULL;
+    return digits >= min_digits;
+}
+
+/* A leading zero is optional only between separators. */
+static bool take_field(const char **text, bool compact, const char *separator, int *out)
+{
+    return compact ? take_number(text, 2, 2, out) : take_any(text, separator) && take_number(text, 1, 2, out);
+}
+
+static bool take_date_and_time(const char **text, int64_t *seconds)
+{
+    const bool compact = strspn(*text, DIGITS) > 4;
+    int year, month, day, hour, minute, second;
+    if (!take_number(text, 4, 4, &year) || !take_field(text, compact, "-", &month) ||
+        !take_field(text, compact, "-", &day) || !take_any(text, "Tt ") ||
+        !take_number(text, compact ? 2 : 1, 2, &hour) || !take_field(text, compact, ":", &minute) ||
+        !take_field(text, compact, ":", &second)) {
+        return false;
     }
-    int64_t minutes = (text[1] - '0') * 600 + (text[2] - '0') * 60 + (text[4] - '0') * 10 + (text[5] - '0');
-    *ahead_s = (*text == '-' ? -60 : 60) * minutes;
-    return text + 6;
+    struct tm date = {.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = day};
+    *seconds = (int64_t)timegm(&date) + ((int64_t)hour * 60 + minute) * 60 + second;
+    /* timegm moves a day that does not exist into another month. Second 60 is a leap second. */
+    return date.tm_mon == month - 1 && hour < 24 && minute < 60 && second <= 60;
+}
+
+/* Digits after the ninth are ignored. */
+static bool take_fraction(const char **text, int64_t *nanoseconds)
+{
+    const char *start = *text;
+    for (int64_t unit = 100000000; take_any(text, DIGITS); unit /= 10) {
+        *nanoseconds += ((*text)[-1] - '0') * unit;
+    }
+    return *text > start;
+}
+
+static bool take_zone(const char **text, int64_t *ahead_s)
+{
+    take_any(text, " ");
+    if (strncmp(*text, "UTC", 3) == 0) {
+        *text += 3;
+        return true;
+    }
+    if (take_any(text, "Zz")) {
+        return true;
+    }
+    const int64_t sign = **text == '-' ? -1 : 1;
+    int hours, minutes = 0;
+    if (!take_any(text, "+-") || !take_number(text, 2, 2, &hours) ||
+        ((take_any(text, ":") || strspn(*text, DIGITS) > 0) && !take_number(text, 2, 2, &minutes))) {
+        return false;
+    }
+    *ahead_s = sign * 60 * (hours * 60 + minutes);
+    return hours < 24 && minutes < 60;
 }
 
 const char *rfc3339_parse(const char *text, int64_t *seconds, int64_t *nanoseconds)
 {
-    struct tm tm = {0};
     int64_t ahead_s = 0;
-    const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
-    *nanoseconds = 0;
-    if (rest != NULL && *rest == '.') {
-        rest = take_fraction(rest + 1, nanoseconds);
-    }
-    rest = rest == NULL ? NULL : take_zone(rest, &ahead_s);
-    *seconds = (int64_t)timegm(&tm) - ahead_s;
-    return rest;
+    *seconds = *nanoseconds = 0;
+    text += strspn(text, " \t\r\n");
+    const bool valid = take_date_and_time(&text, seconds) &&
+                       (!take_any(&text, ".,") || take_fraction(&text, nanoseconds)) && take_zone(&text, &ahead_s);
+    *seconds -= ahead_s;
+    return valid ? text : NULL;
 }

@@ -4,7 +4,9 @@
 
 #include <stdint.h>
 
-/* Parses the timestamp at the start of the text. Returns a pointer to the rest, or NULL if there is no timestamp. */
+/* Parses the timestamp at the start of the text. Returns a pointer to the rest, or NULL if there is no valid
+ * timestamp with a zone. Also accepts the forms of the server log (+0100), of file names (20261123T031405Z), and of the
+ * console and date(1): a space for the T or before the zone, a decimal comma, and the zones +01 and UTC. */
 const char *rfc3339_parse(const char *text, int64_t *seconds, int64_t *nanoseconds);
 
 #endif

@@ -4,6 +4,7 @@
 #include "base/crc32c.h"
 #include "base/text/gojson.h"
 #include "base/text/json_field.h"
+#include "base/text/rfc3339.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,32 +49,13 @@ void backup_manifest_set_name(struct backup_manifest *note)
              note->zstd ? PACKED : "", note->recipients[0] != '\0' ? SEALED : "");
 }
 
-static bool take_digits(const char **p, size_t count, int *out)
-{
-    *out = 0;
-    for (size_t i = 0; i < count; i++, (*p)++) {
-        if (**p < '0' || **p > '9') {
-            return false;
-        }
-        *out = *out * 10 + (**p - '0');
-    }
-    return true;
-}
-
+/* Names have only one spelling of a time, so that they sort by it. */
 static bool take_time(const char **p, int64_t *time_s)
 {
-    struct tm tm = {0};
-    bool good = take_digits(p, 4, &tm.tm_year) && take_digits(p, 2, &tm.tm_mon) && take_digits(p, 2, &tm.tm_mday) &&
-                *(*p)++ == 'T' && take_digits(p, 2, &tm.tm_hour) && take_digits(p, 2, &tm.tm_min) &&
-                take_digits(p, 2, &tm.tm_sec) && *(*p)++ == 'Z';
-    if (!good || tm.tm_year < 1970 || tm.tm_mon < 1 || tm.tm_mon > 12 || tm.tm_mday < 1 || tm.tm_mday > 31 ||
-        tm.tm_hour > 23 || tm.tm_min > 59 || tm.tm_sec > 60) {
-        return false;
-    }
-    tm.tm_year -= 1900;
-    tm.tm_mon -= 1;
-    *time_s = (int64_t)timegm(&tm);
-    return true;
+    int64_t ignored;
+    const char *start = *p;
+    *p = rfc3339_parse(start, time_s, &ignored);
+    return *p != NULL && *time_s >= 0 && strspn(start, "0123456789") == 8 && start[8] == 'T' && start[15] == 'Z';
 }
 
 static bool take_ending(const char **p, const char *ending)

@@ -1,9 +1,11 @@
-/* Texts that a user or a variable gives to the programs: numbers, durations, URLs, quoted words. The first byte
+/* Texts that a user or a variable gives to the programs: numbers, durations, times, URLs, quoted words. The first byte
  * chooses. What was accepted must print and read back to the same. */
 #include "base/check.h"
 #include "base/text/gotext.h"
+#include "base/text/rfc3339.h"
 #include "base/text/url.h"
 #include "cmd/common/ops.h"
+#include <time.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -18,6 +20,20 @@ static void try_duration(struct arena *arena, const char *text)
     buffer_append(&printed, "", 1);
     CHECK(gotext_duration(arena, (const char *)printed.data, &again) == NULL && again == ns);
     buffer_free(&printed);
+}
+
+static void try_time(const char *text)
+{
+    int64_t seconds, nanoseconds, again;
+    struct tm utc;
+    char printed[32];
+    if (rfc3339_parse(text, &seconds, &nanoseconds) == NULL) {
+        return;
+    }
+    CHECK(nanoseconds >= 0 && nanoseconds < 1000000000 && gmtime_r(&(time_t){seconds}, &utc) != NULL);
+    if (utc.tm_year >= 0 && strftime(printed, sizeof printed, "%Y%m%dT%H%M%SZ", &utc) == 16) {
+        CHECK(rfc3339_parse(printed, &again, &nanoseconds) != NULL && again == seconds);
+    }
 }
 
 static void try_urls(struct arena *arena, const char *text)
@@ -56,6 +72,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     switch (data[0] % 5) {
     case 0:
         try_duration(&arena, text);
+        try_time(text);
         break;
     case 1:
         try_urls(&arena, text);
