@@ -6,6 +6,7 @@
 #include "base/text/gotext.h"
 #include "base/text/redact.h"
 #include "cmd/kedgeutl/formats.h"
+#include "cmd/kedgeutl/member_files.h"
 #include "cmd/kedgeutl/restore_point.h"
 #include "snapshot/input.h"
 #include <stdlib.h>
@@ -198,11 +199,30 @@ static const char *split(struct cli_call *call, const char *what, struct backup_
     return arena_printf(&call->arena, "%.*s", (int)(at - what), what);
 }
 
+static bool is_data_dir(struct cli_call *call, const char *what)
+{
+    struct member_files files;
+    return member_files_find(&call->arena, split(call, what, &(struct backup_restore_goal){0}), "", &files) ||
+           files.is_set_aside;
+}
+
+/* Whether a file exists under the name before an "@" that split() did not accept. */
+static bool has_bad_suffix(struct arena *arena, const char *name)
+{
+    const char *at = strrchr(name, '@');
+    return at != NULL && access(name, F_OK) != 0 &&
+           access(arena_printf(arena, "%.*s", (int)(at - name), name), F_OK) == 0;
+}
+
 int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix, bool values, struct diff_side *out)
 {
-    struct restore_point past = {0};
+    struct restore_point past = {.shares_flags = is_data_dir(call, call->args[0]) != is_data_dir(call, call->args[1])};
     const char *name = split(call, what, &past.aim);
     *out = (struct diff_side){0};
+    if (has_bad_suffix(&call->arena, name)) {
+        return cli_fail(CLI_ERROR, "%s: @ takes a revision or a valid time with its zone, such as 2026-11-23T03:14:05Z",
+                        name);
+    }
     if (lacks_scheme(name)) {
         return cli_fail(CLI_ERROR, "there is no file %s; to compare with a server, use its URL: http://%s", name, name);
     }

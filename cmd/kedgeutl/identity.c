@@ -5,6 +5,12 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 
+static bool looks_like_key(const char *text)
+{
+    return strcasestr(text, "AGE-SECRET-KEY-") != NULL || strcasestr(text, "AGE-PLUGIN-") != NULL ||
+           strstr(text, "PRIVATE KEY") != NULL || strchr(text, '\n') != NULL;
+}
+
 int identity_find(struct cli_call *call, const struct age_keys **out)
 {
     char text[65536];
@@ -14,6 +20,10 @@ int identity_find(struct cli_call *call, const struct age_keys **out)
         return CLI_OK;
     }
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    if (file == NULL && looks_like_key(path)) {
+        return cli_fail(CLI_ERROR, "--identity takes the name of a file, not the key itself. To pass the key on "
+                                   "standard input, use --identity=-");
+    }
     size_t len = file == NULL ? 0 : fread(text, 1, sizeof text, file);
     if (file == NULL || ferror(file)) {
         return cli_fail(CLI_ERROR, "--identity %s: %s", path, strerror(errno));

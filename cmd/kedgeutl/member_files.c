@@ -10,10 +10,13 @@
 #include "core/member/replay.h"
 #include "kv/recovery/backend_meta.h"
 #include "raft/wal/wal_salvage.h"
+#include "server/migrate/etcd_readable_file.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -22,17 +25,63 @@ struct reading {
     struct arena *arena;
     const struct member_files *files;
     struct backend *db; /* read-only; its lock keeps the member from starting */
+    bool db_is_corrupt;
     uint64_t index, member_id, cluster_id;
     struct wal_salvage wal; /* the run of entries that follows `index`, if there is one */
     uint64_t wal_end;       /* the last index that the WAL mentions */
 };
 
+static bool has_wal(const char *directory)
+{
+    bool exists = false;
+    return wal_exists(wal_fs_posix(), directory, &exists, NULL) == 0 && exists;
+}
+
+/* The WAL that belongs to DATA_DIR/damaged/NAME stays on its file system, in WAL_DIR/damaged/NAME. Returns that
+ * directory, or NULL. */
+static const char *wal_set_aside(struct arena *arena, const char *where, const char *wal_dir)
+{
+    char absolute[PATH_MAX];
+    if (realpath(where, absolute) == NULL) {
+        return NULL;
+    }
+    const char *name = basename(absolute);
+    name = strcmp(name, "member") == 0 ? basename(dirname(absolute)) : name;
+    const char *path = arena_printf(arena, "%s/damaged/%s", wal_dir, name);
+    return has_wal(path) ? path : NULL;
+}
+
+/* A repair or a join puts the database and the segments side by side. */
+static void find_set_aside(struct arena *arena, const char *where, struct member_files *out)
+{
+    const char *db = data_own_backend(arena, arena_printf(arena, "%s/db", where));
+    const char *own = arena_printf(arena, "%s/" READABLE_BACKEND, where);
+    const char *usual = arena_printf(arena, "%s/../../member/wal", where), *apart = wal_set_aside(arena, where, usual);
+    db = access(db, F_OK) != 0 && access(own, F_OK) == 0 ? own : db;
+    if (access(db, F_OK) == 0 || has_wal(where) || apart != NULL) {
+        *out = (struct member_files){.db = db, .wal_dir = where, .is_set_aside = true};
+        if (!has_wal(where)) {
+            out->wal_dir = apart != NULL ? apart : has_wal(usual) ? "" : where;
+        }
+    }
+}
+
 bool member_files_find(struct arena *arena, const char *where, const char *wal_dir, struct member_files *out)
 {
     const char *member = arena_printf(arena, "%s/member", where);
     member = access(member, F_OK) == 0 ? member : where;
-    out->db = data_own_backend(arena, arena_printf(arena, "%s/snap/db", member));
-    out->wal_dir = *wal_dir != '\0' ? wal_dir : arena_printf(arena, "%s/wal", member);
+    *out = (struct member_files){.db = data_own_backend(arena, arena_printf(arena, "%s/snap/db", member)),
+                                 .wal_dir = arena_printf(arena, "%s/wal", member)};
+    if (member == where && access(out->db, F_OK) != 0) {
+        find_set_aside(arena, where, out);
+    }
+    if (*wal_dir != '\0' && !(out->is_set_aside && has_wal(where))) {
+        const char *apart = wal_set_aside(arena, where, wal_dir);
+        out->wal_dir = apart != NULL ? apart : wal_dir;
+        out->is_set_aside |= apart != NULL;
+    }
+    /* A restore moves the directory `member` as it is, even without a database. */
+    out->is_set_aside |= fnmatch("*damaged/*-restore*", where, 0) == 0 && has_wal(out->wal_dir);
     return access(out->db, F_OK) == 0;
 }
 
@@ -62,6 +111,7 @@ static const char *open_database(struct reading *r)
         free(reason);
         return arena_printf(r->arena, "%s is in use: stop the member first", config.path);
     }
+    r->db_is_corrupt = error == ERR_CORRUPT_DATA;
     error = error != 0 ? error : backend_read_begin(r->db, &read);
     if (error == 0) {
         r->index = backend_get_number(read, BACKEND_META, "consistent_index");
@@ -91,12 +141,6 @@ static const char *open_wal(struct reading *r)
         problem = arena_printf(r->arena, "the WAL in %s belongs to another member than the database", config.dir);
     }
     return problem == NULL ? NULL : without_wal(r, problem);
-}
-
-static const char *open_both(struct reading *r)
-{
-    const char *error = open_database(r);
-    return error != NULL ? error : open_wal(r);
 }
 
 static void close_both(struct reading *r)
@@ -164,7 +208,7 @@ static const char *apply_entries(const struct reading *r, const char *path)
     char *reason = NULL;
     int error = backend_open_lmdb(&config, &copy, &reason);
     error = error != 0 ? error : replay_open(copy, &replay, &reason);
-    const bool mixed = error == 0 && !is_one_history(r, replay);
+    const bool mixed = error == 0 && r->db != NULL && !is_one_history(r, replay);
     if (error == 0 && !mixed) {
         error = wal_salvage_replay(&r->wal, r->index + 1, apply_entry, replay, &reason);
         error = error != 0 ? error : replay_end(replay);
@@ -200,13 +244,50 @@ static void report(const struct reading *r)
     }
 }
 
+/* A WAL that still has its first entry needs no database, unless a restore created it. Corruption that has cost no entry
+ * may have hit the checkpoint that shows this. */
+static bool has_every_write(const struct reading *r)
+{
+    return reach(r) > 0 && !r->wal.has_first_term_checkpoint && (r->wal.damage == NULL || !r->wal.end_intact);
+}
+
+static const char *rebuild_from_wal(struct reading *r, const char *problem, const char *path)
+{
+    if (*r->files->wal_dir == '\0' || open_wal(r) != NULL || !has_every_write(r)) {
+        return arena_printf(r->arena,
+                            "%s, and no WAL there reaches back to the first write. If the member has a --wal-dir, name "
+                            "the directory under its data directory, and pass --source-wal-dir. "
+                            "Otherwise use its current data directory or a backup",
+                            problem);
+    }
+    fprintf(stderr, "Warning: %s. Rebuilding the database from the WAL.\n", problem);
+    return apply_entries(r, path);
+}
+
+static const char *combine(struct reading *r, const char *path)
+{
+    const struct member_files *files = r->files;
+    if (files->is_set_aside && access(files->db, F_OK) != 0) {
+        return rebuild_from_wal(r, "no database was set aside in that directory", path);
+    }
+    const char *error = open_database(r);
+    if (error != NULL) {
+        return files->is_set_aside && r->db_is_corrupt ? rebuild_from_wal(r, error, path) : error;
+    }
+    if (*files->wal_dir == '\0') {
+        fprintf(stderr, "Warning: no WAL was set aside with this database, so it may lack the last writes.\n");
+        return copy_database(r, path);
+    }
+    error = open_wal(r);
+    error = error != NULL ? error : copy_database(r, path);
+    return error != NULL || reach(r) == r->index ? error : apply_entries(r, path);
+}
+
 const char *member_files_combine(struct arena *arena, const struct member_files *files, const char *path)
 {
     struct reading r = {.arena = arena, .files = files};
-    const char *error = open_both(&r);
-    error = error != NULL ? error : copy_database(&r, path);
-    error = error != NULL || reach(&r) == r.index ? error : apply_entries(&r, path);
-    if (error == NULL) {
+    const char *error = combine(&r, path);
+    if (error == NULL && *files->wal_dir != '\0') {
         report(&r);
     }
     close_both(&r);
@@ -215,7 +296,7 @@ const char *member_files_combine(struct arena *arena, const struct member_files 
 
 /* --- a database that is used alone -------------------------------------------------------------------------------- */
 
-/* Returns the data directory that contains DIR/member/snap/db, or NULL if the file is not in a directory `snap`. */
+/* Returns the data directory that contains DIR/member/snap/db, or the directory of a database that was set aside, or NULL. */
 static const char *directory_of(struct arena *arena, const char *path)
 {
     char *absolute = realpath(path, NULL);
@@ -226,7 +307,7 @@ static const char *directory_of(struct arena *arena, const char *path)
     free(absolute);
     const char *name = strrchr(snap, '/');
     if (name == NULL || strcmp(name, "/snap") != 0) {
-        return NULL;
+        return fnmatch("*/damaged/*", snap, 0) == 0 ? snap : NULL;
     }
     char *member = dirname(snap);
     name = strrchr(member, '/');
@@ -242,7 +323,7 @@ bool member_files_warn_if_lagging(struct arena *arena, const char *path)
     }
     files.db = path;
     struct reading r = {.arena = arena, .files = &files};
-    const bool lags = open_both(&r) == NULL && r.wal_end > r.index;
+    const bool lags = open_database(&r) == NULL && open_wal(&r) == NULL && r.wal_end > r.index;
     if (lags) {
         fprintf(stderr,
                 "Warning: %s ends at index %" PRIu64 ", but the member's WAL continues to index %" PRIu64

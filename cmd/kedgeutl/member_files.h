@@ -7,10 +7,12 @@
 #include <stdbool.h>
 
 struct member_files {
-    const char *db, *wal_dir;
+    const char *db, *wal_dir; /* wal_dir: "" if a repair set only the database aside */
+    bool is_set_aside;        /* by a repair or a join; the database may be missing or corrupt */
 };
 
-/* Whether `where` is a data directory with a database, or the directory `member` of one. wal_dir: "" = the usual one. */
+/* Finds the files in a data directory, in its directory `member`, or in one of its directories damaged/TIME. Returns
+ * whether there is a database. wal_dir: the member's --wal-dir, or the directory with the segments; "" = the usual one. */
 bool member_files_find(struct arena *arena, const char *where, const char *wal_dir, struct member_files *out);
 
 /* Creates the database `path` from the member's database and the WAL entries that follow it without a gap, committed or

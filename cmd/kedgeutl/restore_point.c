@@ -21,23 +21,32 @@ bool restore_point_time(const char *text, int64_t *time_s)
     return rest != NULL && *rest == '\0' && *time_s > 0;
 }
 
-int restore_point_parse_goal(struct cli_call *call, struct backup_restore_goal *aim)
+int restore_point_parse_at(struct cli_call *call, int64_t *time_s)
 {
     const char *at = cli_string(call, "at");
+    if (*at == '\0') {
+        return cli_fail(CLI_BAD_ARGS, "--at is empty. Pass a time, or omit the flag");
+    }
+    return restore_point_time(at, time_s) ? CLI_OK
+                                          : cli_fail(CLI_BAD_ARGS,
+                                                     "--at takes a time with its zone, such as 2026-11-23T03:14:05Z, "
+                                                     "not %s. Check that the date exists",
+                                                     gotext_quoted(&call->arena, at));
+}
+
+int restore_point_parse_goal(struct cli_call *call, struct backup_restore_goal *aim)
+{
     *aim = (struct backup_restore_goal){.revision = cli_number(call, "revision")};
     if (aim->revision < 0) {
         return cli_fail(CLI_BAD_ARGS, "--revision must be a revision of the backup, or 0 for the latest");
     }
-    if (*at == '\0') {
+    if (!cli_given(call, "at")) {
         return CLI_OK;
     }
     if (aim->revision != 0) {
         return cli_fail(CLI_BAD_ARGS, "--revision and --at cannot be used together");
     }
-    return restore_point_time(at, &aim->time_s)
-               ? CLI_OK
-               : cli_fail(CLI_BAD_ARGS, "--at takes a time with its zone, such as 2026-11-23T03:14:05Z, not %s",
-                          gotext_quoted(&call->arena, at));
+    return restore_point_parse_at(call, &aim->time_s);
 }
 
 static int read_request(struct cli_call *call, struct backup_restore_goal aim, struct backup_request *request)
@@ -45,6 +54,9 @@ static int read_request(struct cli_call *call, struct backup_restore_goal aim, s
     *request = (struct backup_request){.aim = aim,
                                        .backup = cli_given(call, "backup") ? cli_string(call, "backup") : NULL,
                                        .allow_incomplete = cli_bool(call, "allow-incomplete")};
+    if (request->backup != NULL && *request->backup == '\0') {
+        return cli_fail(CLI_BAD_ARGS, "--backup is empty. Pass a name from `kedgeutl backup list`, or omit the flag");
+    }
     return destination_lineage_flag(call, &request->lineage);
 }
 
@@ -156,7 +168,8 @@ const char *restore_point_hint(struct cli_call *call, const struct restore_point
 static const char *find_in_data_dir(struct arena *arena, const struct member_files *files, const char *backend,
                                     const struct backup_request *request, struct restore_point *past)
 {
-    if (request->backup != NULL || request->lineage != 0 || past->aim.index != 0 || past->aim.time_s != 0) {
+    const bool selects_backup = (request->backup != NULL || request->lineage != 0) && !past->shares_flags;
+    if (selects_backup || past->aim.index != 0 || past->aim.time_s != 0) {
         return "the source is a data directory: --at, --lineage, --backup and --raft-index need backups";
     }
     past->is_data_dir = true;
@@ -213,6 +226,10 @@ int restore_point_reach(struct cli_call *call, const char *where, const char *ba
 {
     struct arena *arena = &call->arena;
     struct backup_request request;
+    if (*where == '\0') {
+        return cli_fail(CLI_ERROR,
+                        "the source is empty. Name a snapshot file, a backup destination or a data directory");
+    }
     int status = read_request(call, past->aim, &request);
     status = status != CLI_OK ? status : identity_find(call, &past->keys);
     if (status != CLI_OK) {
@@ -221,16 +238,19 @@ int restore_point_reach(struct cli_call *call, const char *where, const char *ba
     bool is_destination = looks_like_destination(arena, where);
     const char *error = is_destination ? destination_open(arena, where, &past->destination) : NULL;
     struct member_files files;
-    const bool has_member = member_files_find(arena, where, cli_string(call, "source-wal-dir"), &files);
+    if (past->wal_dir == NULL || cli_given(call, "source-wal-dir")) {
+        past->wal_dir = cli_string(call, "source-wal-dir");
+    }
+    const bool has_member = member_files_find(arena, where, past->wal_dir, &files) || files.is_set_aside;
     if (has_member && past->destination.catalog.count == 0) {
         error = find_in_data_dir(arena, &files, backend, &request, past);
         return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s", error);
     }
-    if (cli_given(call, "source-wal-dir")) {
+    if (cli_given(call, "source-wal-dir") && !past->shares_flags) {
         return cli_fail(CLI_ERROR, "--source-wal-dir needs a member's data directory as the source, not %s",
                         redact_url(arena, where));
     }
-    if (has_member) {
+    if (has_member && !files.is_set_aside) {
         fprintf(stderr, "Warning: using the backups in %s. For the member's own data, name %s/member.\n", where, where);
     }
     if (!is_destination || (seems_empty(&past->destination) && is_object(arena, where))) {

@@ -27,6 +27,8 @@ struct restore_point {
     int64_t at_revision; /* ignore later revisions in the file; 0 = use all */
     const struct age_keys *keys;
     const volatile sig_atomic_t *stop;
+    const char *wal_dir; /* of a data directory; set it to give --source-wal-dir a default */
+    bool shares_flags;   /* a data directory is compared with backups, so each ignores the other's flags */
 
     /* The manifest of the source backup. NULL for a snapshot file without one. */
     const struct backup_manifest *backup;
@@ -43,9 +45,11 @@ struct restore_point {
 
 /* Reads --revision and --at. Returns CLI_OK, or prints an error and returns an exit status. */
 int restore_point_parse_goal(struct cli_call *call, struct backup_restore_goal *aim);
-/* Fills in *past, which must be zeroed except for `aim` and optionally `stop` (nonzero interrupts the work). `backend`
- * is the directory for a temporary database; NULL = the default. Returns CLI_OK, or prints an error and returns an exit
- * status. Call restore_point_end in either case. */
+/* The same for --at alone, which must have been given. */
+int restore_point_parse_at(struct cli_call *call, int64_t *time_s);
+/* Fills in *past, which must be zeroed except for `aim` and optionally `wal_dir`, `shares_flags` and `stop`
+ * (nonzero interrupts the work). `backend` is the directory for a temporary database; NULL = the default.
+ * Returns CLI_OK, or prints an error and returns an exit status. Call restore_point_end in either case. */
 int restore_point_reach(struct cli_call *call, const char *where, const char *backend, struct restore_point *past);
 /* restore_point_parse_goal and restore_point_reach together, for the command's first argument. */
 int restore_point_find(struct cli_call *call, const char *backend, const volatile sig_atomic_t *stop,

@@ -100,11 +100,16 @@ static void log_arguments(struct config *c, int argc, char **argv)
     log_info("Running: ", log_strs("args", (const char *const *)args));
 }
 
-static int give_up(struct config *c, const char *error)
+static const char *without_secrets(struct config *c, const char *error)
 {
     char *shown = arena_printf(&c->arena, "%s", error);
     flags_hide_in_text(shown);
-    log_warn("failed to verify flags", log_str("error", shown));
+    return shown;
+}
+
+static int give_up(struct config *c, const char *error)
+{
+    log_warn("failed to verify flags", log_str("error", without_secrets(c, error)));
     return 1;
 }
 
@@ -158,6 +163,13 @@ static const char *take_file(struct config *c, const char *path, struct flags_gi
             log_str("path", path));
     }
     return error;
+}
+
+static const char *take_file_and_variables(struct config *c, char **env, struct flags_given *given, bool *conflict)
+{
+    const char *file = flags_file(c, env), *error = flags_from_backup_aliases(c, env, given);
+    error = error != NULL ? error : take_file(c, file, given);
+    return error != NULL ? error : flags_from_environment(c, env, given, conflict);
 }
 
 const char *config_dry_run(struct config *c, struct flags_given *given)
@@ -228,22 +240,34 @@ bool config_load_for_check(struct config *c, int argc, char **argv, char **env)
     return true;
 }
 
-const char *config_load_file(struct config *c, const char *path, char **env)
+const char *config_file_of(struct arena *arena, int argc, char **argv, char **env)
+{
+    struct config c = {0};
+    struct flags_given given = {.set = arena_zalloc(&c.arena, flag_count)};
+    flags_set_defaults(&c, true);
+    flags_parse_all(&c, argc, argv, &given);
+    const char *path = arena_printf(arena, "%s", flags_file(&c, env));
+    config_free(&c);
+    return path;
+}
+
+const char *config_load_for_tool(struct config *c, int argc, char **argv, char **env)
 {
     *c = (struct config){0};
     struct flags_given given = {.set = arena_zalloc(&c->arena, flag_count)};
-    char program[] = "kedge", *no_flags[] = {program, NULL};
-    bool conflict;
+    bool conflict = false;
     flags_set_defaults(c, true);
-    flags_parse_all(c, 1, no_flags, &given);
-    const char *error = flags_from_backup_aliases(c, env, &given);
-    error = error != NULL ? error : take_file(c, path, &given);
-    error = error != NULL ? error : flags_from_environment(c, env, &given, &conflict);
+    const struct string_list errors = flags_parse_all(c, argc, argv, &given);
+    const char *error = errors.count > 0 ? errors.items[0] : take_file_and_variables(c, env, &given, &conflict);
+    if (conflict) {
+        return "a setting is both a flag and a variable. Remove one of them";
+    }
     error = error != NULL ? error : config_validate(c, &given, true);
     if (error == NULL) {
         fill_defaults(c);
+        error = config_parse_members(c);
     }
-    return error != NULL ? error : config_parse_members(c);
+    return error == NULL ? NULL : without_secrets(c, error);
 }
 
 int config_load(struct config *c, int argc, char **argv, char **env)
@@ -267,9 +291,7 @@ int config_load(struct config *c, int argc, char **argv, char **env)
     }
     if (error == NULL) {
         const char *file = flags_file(c, env);
-        error = flags_from_backup_aliases(c, env, &given);
-        error = error != NULL ? error : take_file(c, file, &given);
-        error = error != NULL ? error : flags_from_environment(c, env, &given, &conflict);
+        error = take_file_and_variables(c, env, &given, &conflict);
         if (conflict) {
             return 1;
         }

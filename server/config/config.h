@@ -155,9 +155,11 @@ struct config {
 int config_load(struct config *c, int argc, char **argv, char **env);
 void config_free(struct config *c);
 
-/* For a tool: reads a member's configuration file, and kedge's own variables, as the member would. Opens no log output.
+/* Reads a member's command line and environment as config_load does, but prints no usage and opens no log output.
  * Returns NULL or the error. Call config_free in either case. */
-const char *config_load_file(struct config *c, const char *path, char **env);
+const char *config_load_for_tool(struct config *c, int argc, char **argv, char **env);
+/* The configuration file that the command line or the environment names, or "". */
+const char *config_file_of(struct arena *arena, int argc, char **argv, char **env);
 
 /* Whether the command line has --check-config. No variable or configuration file can ask for a check. */
 bool config_asks_for_check(int argc, char **argv);

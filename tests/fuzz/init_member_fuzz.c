@@ -1,14 +1,8 @@
-/* Any bytes as a NAME=ADDRESS argument of `kedgeutl init`, and as a member's configuration or environment file. */
+/* Any bytes as a NAME=ADDRESS argument of `kedgeutl init`, and as a member's configuration file. */
 #include "base/check.h"
-#include "cmd/kedgeutl/cluster/site.h"
 #include "cmd/kedgeutl/init_config.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void check_variable(const char *name, const char *value)
-{
-    CHECK(*name != '\0' && strpbrk(name, "= \n") == NULL && strchr(value, '\n') == NULL);
-}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -26,7 +20,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         CHECK(init_members_append(&arena, &members, &member) == NULL);
     }
     CHECK(members.count == 0 || init_members_append(&arena, &members, &member) != NULL);
-    site_take_variables(bytes_of(data, size), check_variable);
     arena_free(&arena);
     return 0;
 }

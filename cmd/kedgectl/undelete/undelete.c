@@ -27,9 +27,8 @@ static int parse_aim(struct cli_call *call, struct backup_restore_goal *aim)
     if (aim->revision < 0) {
         return cli_fail(CLI_BAD_ARGS, "--revision cannot be negative");
     }
-    if (cli_given(call, "at") && !restore_point_time(at, &aim->time_s)) {
-        return cli_fail(CLI_BAD_ARGS, "--at takes a time with its zone, such as 2026-11-23T03:14:05Z, not %s",
-                        gotext_quoted(&call->arena, at));
+    if (cli_given(call, "at") && restore_point_parse_at(call, &aim->time_s) != CLI_OK) {
+        return CLI_BAD_ARGS;
     }
     return aim->time_s > time(NULL) ? cli_fail(CLI_BAD_ARGS, "--at %s is in the future. Check the time zone", at)
                                     : CLI_OK;

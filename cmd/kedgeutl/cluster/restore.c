@@ -19,8 +19,8 @@ const char commands_cluster_restore_about[] =
     "Restores the whole cluster. Stop all members, run this on one member's host, and start that member. Then start\n"
     "the others: they set their old data aside, join, and become voters.\n"
     "\n"
-    "The member's configuration file supplies its name, its addresses, its directories and the backup destination.\n"
-    "The file kedge.env next to it may hold a bucket's credentials. SOURCE names another destination, a snapshot\n"
+    "The member's settings supply its name, addresses, directories, backup destination and credentials. They come\n"
+    "from a configuration file, variables or a static pod manifest. SOURCE names another destination, a snapshot\n"
     "file or a data directory. The command restores the latest state, or an earlier one with --at or --revision.\n"
     "\n"
     "The member's old data moves to the directory damaged in its data directory. The cluster keeps its ID, every\n"
@@ -74,10 +74,10 @@ static void print_loss(const struct site *site, const char *where, const struct 
 }
 
 /* A data directory has no manifest, but its database knows the same. */
-static void describe_data_dir(struct cli_call *call, const char *where, struct takeover *t)
+static void describe_data_dir(struct cli_call *call, const char *where, const char *wal_dir, struct takeover *t)
 {
     struct old_data source;
-    old_data_read(&call->arena, where, cli_string(call, "source-wal-dir"), &source);
+    old_data_read(&call->arena, where, wal_dir, &source);
     t->source.parent_lineage = source.lineage;
     t->revision = source.revision;
     old_data_free(&source);
@@ -106,7 +106,7 @@ static int restore_from(struct cli_call *call, struct site *site, const char *wh
                          .backup = past->backup,
                          .revision = past->reached.revision};
     if (past->is_data_dir) {
-        describe_data_dir(call, where, &t);
+        describe_data_dir(call, where, past->wal_dir, &t);
     }
     t.revision = past->at_revision != 0 ? past->at_revision : t.revision;
     takeover_note_backups(&t, &past->destination.catalog);
@@ -129,13 +129,10 @@ static int restore_site(struct cli_call *call, struct site *site)
 {
     const bool is_dry = cli_bool(call, "dry-run");
     const char *where = call->arg_count == 1 ? call->args[0] : site->config.backup_dir;
-    struct restore_point past = {0};
-    if (*where == '\0') {
+    struct restore_point past = {.wal_dir = site_config_wal_dir_of(site, where)};
+    if (*where == '\0' && call->arg_count == 0) {
         return cli_fail(CLI_ERROR, "%s has no backup-dir. Name a destination or a snapshot: kedgeutl restore SOURCE",
                         site->config_source);
-    }
-    if (cli_given(call, "at") && *cli_string(call, "at") == '\0') {
-        return cli_fail(CLI_BAD_ARGS, "--at is empty. Pass a time, or omit the flag for the latest state");
     }
     const char *interruption = call->arg_count == 0 && !site->running ? takeover_interruption(site) : NULL;
     if (interruption != NULL) {

@@ -4,19 +4,23 @@
 
 #include "base/cli/cli.h"
 
-#define SITE_CONFIG_FLAGS                                                                                              \
-    {                                                                                                                  \
-        "config-file", 0, CLI_STRING, "", NULL, false,                                                                 \
-            "the member's configuration file (default: $ETCD_CONFIG_FILE, or /etc/kedge/kedge.yaml)"                   \
-    }
+/* clang-format off */
+#define SITE_CONFIG_FLAGS \
+    {"config-file", 0, CLI_STRING, "", NULL, false, \
+     "the member's configuration file (default: $ETCD_CONFIG_FILE, or /etc/kedge/kedge.yaml)"}, \
+    {"env-file", 0, CLI_STRING, "", NULL, false, \
+     "the member's systemd environment file (default: /etc/kedge/kedge.env and /etc/default/kedge)"}, \
+    {"manifest", 0, CLI_STRING, "", NULL, false, \
+     "the member's static pod manifest (default: etcd.yaml in /etc/kubernetes or a directory in it)"}, \
+    {"from-env", 0, CLI_BOOL, "false", NULL, false, "take the member's settings from ETCD_* and KEDGE_* variables"}
+/* clang-format on */
 
 struct site;
 
-/* Fills in the site's `config` fields. Returns NULL, or the error in the site's arena. */
+/* Fills in the site's `config` fields, and names their source on standard error. The member's variables, such as a
+ * bucket's credentials, become this process's. Returns NULL, or the error in the site's arena. */
 const char *site_config_read(struct site *site, const struct cli_call *call);
-
-/* Calls `set` for each variable in a systemd environment file that configures kedge or its access to a bucket. Other
- * lines are skipped. */
-void site_take_variables(struct bytes text, void (*set)(const char *name, const char *value));
+/* The member's --wal-dir if `source` is its data directory or was set aside in it; otherwise "". */
+const char *site_config_wal_dir_of(const struct site *site, const char *source);
 
 #endif
