@@ -199,7 +199,7 @@ def test_a_corrupt_alarm_stays_if_the_restored_members_differ(lost):
     for member in [wrong, *agreeing]:
         member.begin()
     for member in agreeing:
-        wait_for("the comparison", lambda m=member: {"hash_difference", "hashDifference"} & findings.vitals(m).keys(), pause=0.1)
+        wait_for("the comparison", lambda m=member: "hash_difference" in findings.vitals(m), pause=0.1)
     check("CORRUPT" in said(lost.first, "alarm", "list"), "the alarm is gone")
 
 
