@@ -202,7 +202,7 @@ const char *static_pod_parse(struct arena *arena, struct bytes text, struct stat
         return r.error;
     }
     if (strcmp(text_field(&r, file.root, "kind"), "Pod") != 0) {
-        return "it is not the manifest of a Pod. For a configuration file, use --config-file";
+        return "it is not the manifest of a Pod (kind: Pod). For a configuration file, use --config-file";
     }
     const struct yaml_value *spec = field(&r, file.root, "spec", YAML_MAP);
     const struct yaml_value *containers = field(&r, spec, "containers", YAML_LIST);
