@@ -5,6 +5,7 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/init_config.h"
 #include "cmd/kedgeutl/init_rotation.h"
+#include "server/startup/bootstrap_file.h"
 #include "snapshot/s3/object_url.h"
 #include "snapshot/stream/age.h"
 #include <errno.h>
@@ -317,8 +318,8 @@ static void add_member_files(struct init *init, const char *directory, const str
     init_tree_add(&init->tree, directory, "kedge.env", INIT_SECRET, shared->environment);
     if (!joins) {
         init_tree_add(&init->tree, directory, INIT_BOOTSTRAP_FILE, INIT_SECRET,
-                      "This file lets the member bootstrap a new, empty cluster. kedge removes it afterward.\n"
-                      "Do not copy it to a host of a cluster that already exists.\n");
+                      BOOTSTRAP_FILE_MARK " kedge removes it afterward.\n"
+                                          "Do not copy it to a host of a cluster that already exists.\n");
     }
 }
 

@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/os/clock.h"
-#include "base/os/dir.h"
 #include "base/random.h"
 #include "base/text/shell.h"
 #include "kv/cluster/members_json.h"
@@ -15,6 +14,7 @@
 #include "server/repair/restart.h"
 #include "server/startup/advice.h"
 #include "server/startup/bootstrap.h"
+#include "server/startup/bootstrap_file.h"
 #include "server/startup/data_dir.h"
 #include "server/startup/discover.h"
 #include "server/startup/force_flag.h"
@@ -64,17 +64,12 @@ static void take_initial_cluster(struct config *config, struct start_settings *s
     settings->token = config->initial_cluster_token;
 }
 
-static bool must_not_found(const struct config *config)
-{
-    return *config->bootstrap_file != '\0' && access(config->bootstrap_file, F_OK) != 0;
-}
-
 struct start_settings host_settings(struct member *member)
 {
     struct config *config = member->config;
     struct start_settings settings = {.self = {config->name, config->initial_advertise_peer_urls},
                                       .joins = strcmp(config->initial_cluster_state, "existing") == 0,
-                                      .must_not_found = must_not_found(config),
+                                      .must_not_found = bootstrap_file_is_gone(config),
                                       .discovers = *config->discovery.srv != '\0',
                                       .force_new_cluster = config->force_new_cluster,
                                       .lineage_id = random_entropy() | 1,
@@ -358,22 +353,6 @@ static bool may_need_restore(const struct start *start)
            (start->decision.advice & (ADVICE_RESTORE_FILES | ADVICE_RESTORE_BACKUP)) != 0;
 }
 
-static void remove_bootstrap_file(const struct config *config)
-{
-    const char *path = config->bootstrap_file;
-    if (*path == '\0') {
-        return;
-    }
-    if (unlink(path) == 0) {
-        (void)dir_sync_of(path);
-    } else if (errno != ENOENT && access(path, F_OK) == 0) {
-        log_warn("failed to remove the bootstrap file", log_str("path", path), log_str("error", strerror(errno)),
-                 log_str("advice",
-                         "remove it yourself; while it exists, this member bootstraps a new cluster if it loses "
-                         "its data"));
-    }
-}
-
 /* A bootstrap file that was copied again must not outlast the proof that the cluster exists. The peer that gave the
  * proof may be stopped at the next start. */
 static enum start_result run_once(const struct member *member, struct start *start)
@@ -381,7 +360,7 @@ static enum start_result run_once(const struct member *member, struct start *sta
     const bool knew = start->facts.known_as_started;
     const enum start_result result = start_run(start);
     if (start->facts.known_as_started && !knew) {
-        remove_bootstrap_file(member->config);
+        bootstrap_file_remove(member->config);
     }
     return result;
 }
@@ -414,7 +393,7 @@ static enum start_result run_until_settled(struct member *member, struct start *
         }
         clock_rest_ns(pause_ms * 1000000);
         pause_ms = pause_ms * 2 < LONGEST_PAUSE_MS ? pause_ms * 2 : LONGEST_PAUSE_MS;
-        start->settings.must_not_found = must_not_found(member->config);
+        start->settings.must_not_found = bootstrap_file_is_gone(member->config);
     }
     notify_busy(true);
     free(logged);
@@ -475,11 +454,15 @@ static void hand_over(struct member *member, struct start *start)
     if (start->forced.last_index != 0 || kv_voter_count(member->kv) == 1) {
         warn_about_peer_urls(member);
     }
-    remove_bootstrap_file(member->config);
+    bootstrap_file_remove(member->config);
 }
 
 bool host_open_data(struct member *member)
 {
+    bool has_wal = false;
+    if (wal_exists(wal_fs_posix(), member->wal_dir, &has_wal, NULL) == 0 && !has_wal) {
+        bootstrap_file_remove_stale(member->config);
+    }
     struct starting starting = {.member = member, .start = {.host = &host, .settings = host_settings(member)}};
     struct start *start = &starting.start;
     const int lock = lock_directory(member, start);
