@@ -1,7 +1,6 @@
 /* Checks and removes the file that allows a bootstrap. */
 #include "server/startup/bootstrap_file.h"
 
-#include "base/os/clock.h"
 #include "base/os/dir.h"
 #include "base/os/read_file.h"
 #include "base/os/thread.h"
@@ -12,12 +11,11 @@
 #include "snapshot/backup/backup_catalog.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <unistd.h>
 
 #define MAX_FILE_BYTES 4096
 #define SILENCE_MS 10000
-#define POLL_MS 10
+#define POLL_MS 500
 
 bool bootstrap_file_is_gone(const struct config *config)
 {
@@ -65,7 +63,6 @@ struct search {
     uint64_t cluster_id;
     int error;
     bool found;
-    atomic_bool done;
 };
 
 static void *search_backups(void *arg)
@@ -77,42 +74,41 @@ static void *search_backups(void *arg)
         search->found |= catalog.lineages[i].cluster_id == search->cluster_id;
     }
     backup_catalog_free(&catalog);
-    atomic_store(&search->done, true);
     return NULL;
 }
 
 /* A destination that hangs must not keep a new cluster from starting. Returns false after a silence of SILENCE_MS. */
-static bool wait_for_search(struct search *search)
+static bool wait_for_search(pthread_t thread, struct backup_target *target)
 {
     uint64_t moved = 0;
-    for (unsigned silent_ms = 0; silent_ms < SILENCE_MS && !atomic_load(&search->done);) {
-        clock_rest_ns(POLL_MS * UINT64_C(1000000));
+    for (unsigned silent_ms = 0; silent_ms < SILENCE_MS;) {
+        if (thread_join_within(thread, POLL_MS)) {
+            return true;
+        }
         const uint64_t before = moved;
-        moved = atomic_load(&search->store.target->moved);
+        moved = atomic_load(&target->moved);
         silent_ms = moved == before ? silent_ms + POLL_MS : 0;
     }
-    return atomic_load(&search->done);
+    return false;
 }
 
 static bool has_backups(const struct config *config, uint64_t cluster_id)
 {
     static struct search search; /* the thread outlives this call if a mount hangs */
     struct backup_target *target = backup_target_new(config->backup_dir, config->backup_credentials);
-    sigset_t all, before;
+    pthread_t thread;
     search.store.target = target;
     search.cluster_id = cluster_id;
     log_info("looking for backups of this cluster before bootstrapping it");
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, &before); /* it must not take the signals that the event loop expects later */
-    thread_start(NULL, "backup-search", search_backups, &search);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    const bool done = wait_for_search(&search);
+    thread_start(&thread, "backup-search", search_backups, &search);
+    const bool done = wait_for_search(thread, target);
     if (!done || search.error != 0) {
         log_warn("cannot tell from the backups whether this cluster was bootstrapped before",
                  log_str("error", done ? search.store.reason : "the destination does not respond"));
     }
     if (!done) {
         atomic_store(&target->stop, true);
+        pthread_detach(thread);
         return false;
     }
     target->ops->free(target);
