@@ -46,7 +46,11 @@
     X(RESTART_COSTS_QUORUM, "a corrupt member that still serves restarts without regard for the repair or the quorum") \
     X(HISTORIES_NOT_FENCED, "members of different histories accept each other")                                        \
     X(REPAIR_COPIES_ANY_PEER, "a repair copies any peer, and the copy counts as evidence against other members")       \
-    X(SECOND_CLUSTER_SERVES, "a first member that has bootstrapped again keeps serving when its old cluster calls")
+    X(SECOND_CLUSTER_SERVES, "a first member that has bootstrapped again keeps serving when its old cluster calls")    \
+    X(JOIN_DROPS_NEWER_WRITES, "a member joins a restore although it has later writes")                                \
+    X(RESTORE_STOPS_QUORUM, "a member that has a leader stops for a restored member")                                  \
+    X(OVERTAKEN_FORGOTTEN, "a restored member forgets that the cluster has moved on")                                  \
+    X(RESTORE_SERVES_ALONE, "a member that was restored with --require-majority is the only voter")
 
 #ifdef KEDGE_CANARIES
 

@@ -17,6 +17,7 @@
 #include "base/containers/heap.h"
 #include "core/job.h"
 #include "core/self_heal.h"
+#include "core/takeover.h"
 #include "core/times.h"
 #include "kv/cluster/lineage.h"
 #include "kv/kv.h"
@@ -45,6 +46,7 @@ struct core_config {
     uint64_t lineage_seed;              /* random; makes the ids of new lineages unique */
     uint64_t filed_history;             /* the history ID in the history file; 0 = there is no such file */
     enum self_heal self_heal;
+    struct takeover_state takeover;
     bool promote_self;        /* this learner replaces a voter, and promotes itself once it has caught up */
     bool hash_rebuilt;        /* a repair rebuilt the backend, and its hash is not verified yet */
     bool backend_replayed;    /* that repair used this member's own files, not a peer's snapshot */

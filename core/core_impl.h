@@ -122,7 +122,9 @@ struct core_request *propose_find(struct core *core, uint64_t id);      /* NULL 
 struct core_request *propose_take(struct core *core, uint64_t id);      /* finds the request and unregisters it */
 bool propose_is_from_earlier_run(const struct core *core, uint64_t id); /* proposed here before the last restart */
 void propose_end(struct core *core, struct core_request *request, int error); /* fails it without a response */
-void propose_stamp(struct core *core);          /* starts the timeouts of the proposals since the last turn */
+void propose_stamp(struct core *core);                /* starts the timeouts of the proposals since the last turn */
+int64_t propose_wall_now_ms(const struct core *core); /* also right between two turns */
+bool propose_is_held(const struct core *core);  /* the process was paused, and its view of the others may be stale */
 bool propose_timeouts(struct core *core);       /* true: more are due */
 void propose_waiting(struct core *core);        /* hands the queued proposals to Raft, now that there is a leader */
 void propose_resume(struct core *core);         /* does the same once the abandoned proposals are applied */
@@ -365,6 +367,7 @@ void fence_slice(struct core *core);
 bool fence_caught_up(
     const struct core *core); /* this member is listed, and has applied the commit index that it started with */
 bool fence_holds_clients(const struct core *core);
+int64_t fence_note_write(struct core *core); /* a client write enters the log; returns the new write time */
 void fence_free(struct core *core);
 
 /* publish.c */

@@ -7,10 +7,11 @@
 #include <inttypes.h>
 
 #define FILE_RETRY_MS 5000
-/* Limits that keep a description small, because it travels in an HTTP header. */
-#define DESCRIBED_MEMBERS 16
-#define NAME_BYTES 100
-#define URL_BYTES 512
+#define URL_BYTES 512 /* keeps a description small, because it travels in an HTTP header */
+/* A restart for a restore may change nothing, for example because a third member objects. The next one waits this many
+ * election timeouts, so that the old cluster can elect a leader. */
+#define RECONSIDER_ELECTIONS 10
+#define DELIVERY_MS 1000 /* with an election timeout: how long a description may have been on its way */
 
 /* --- the identity ------------------------------------------------------------------------------------------------- */
 
@@ -20,6 +21,41 @@ void fence_init(struct core *core)
     fence->filed = core->config.filed_history;
     fence->history = kv_history_of(core->kv, fence->filed, core->config.member_id);
     fence->start_commit = raft_status(core->raft).commit;
+    fence->takeover = core->config.takeover;
+    if (fence->takeover.reconsidered) {
+        fence->reconsider_ms = core->now_ms + RECONSIDER_ELECTIONS * (uint64_t)core->config.election_ms;
+    }
+}
+
+int64_t fence_note_write(struct core *core)
+{
+    struct takeover_state *state = &core->fence.takeover;
+    state->write_ms = core->wall_ms + (core->wall_ms == state->command_ms); /* equal times would mean no write */
+    return state->write_ms;
+}
+
+bool core_is_newly_restored(const struct core *core)
+{
+    return core->config.takeover.command_ms != 0 && core->config.takeover.write_ms == core->config.takeover.command_ms;
+}
+
+bool core_awaits_majority(const struct core *core)
+{
+    return takeover_awaits_majority(&core->fence.takeover, core->kv);
+}
+
+bool core_expects(const struct core *core, uint64_t id)
+{
+    const struct kv_member *member = kv_member(core->kv, id);
+    return member != NULL && id != core->config.member_id &&
+           takeover_place_of(member, core->fence.takeover.command_ms != 0) == KEDGEPB__STANDING__PLACE__EXPECTED;
+}
+
+bool core_stops_other_history(const struct core *core, uint64_t id)
+{
+    const enum kv_lineage_origin origin = core_lineage(core)->origin;
+    return kv_member_removed(core->kv, id) && origin != KV_LINEAGE_RESTORE && origin != KV_LINEAGE_DIVERGED &&
+           origin != KV_LINEAGE_LEGACY;
 }
 
 bool fence_caught_up(const struct core *core)
@@ -68,17 +104,27 @@ bool fence_holds_clients(const struct core *core)
 
 /* --- describing the history --------------------------------------------------------------------------------------- */
 
-static char *name_of(const char *name, uint64_t id, struct arena *arena)
+/* A leader keeps its role for a while after it has lost its followers, and so does one that was paused. */
+static bool has_quorum(const struct core *core)
 {
-    bool fits = name != NULL && name[0] != '\0' && strlen(name) <= NAME_BYTES;
-    return fits ? arena_printf(arena, "%s", name) : arena_printf(arena, "%" PRIx64, id);
+    size_t count, connected = 0;
+    const struct kv_member *members = kv_members(core->kv, &count);
+    if (core->leader != core->config.member_id) {
+        return core->leader != RAFT_NONE && members_active_since(core, core->leader) != 0 && !propose_is_held(core);
+    }
+    for (size_t i = 0; i < count; i++) {
+        connected +=
+            !members[i].learner && (members[i].id == core->leader ||
+                                    (members_active_since(core, members[i].id) != 0 && !propose_is_held(core)));
+    }
+    return connected > kv_voter_count(core->kv) / 2;
 }
 
 static void describe_self(const struct core *core, Kedgepb__History *out, struct arena *arena)
 {
     const struct kv_member *self = kv_member(core->kv, core->config.member_id);
     out->member_id = core->config.member_id;
-    out->name = name_of(core->config.name, out->member_id, arena);
+    out->name = takeover_name(core->config.name, out->member_id, arena);
     if (core->config.client_url_count > 0 && strlen(core->config.client_urls[0]) < URL_BYTES) {
         out->client_url = arena_printf(arena, "%s", core->config.client_urls[0]);
     }
@@ -93,22 +139,17 @@ static void describe_self(const struct core *core, Kedgepb__History *out, struct
 Kedgepb__History *core_history_describe(const struct core *core, struct arena *arena)
 {
     const struct kv_lineage *lineage = core_lineage(core);
-    Kedgepb__History *out = arena_alloc(arena, sizeof *out);
-    kedgepb__history__init(out);
+    Kedgepb__History *out = takeover_describe(&core->fence.takeover, core->kv, propose_wall_now_ms(core), arena);
     out->id = core_history(core);
     out->fingerprint = lineage->fingerprint;
     out->origin = lineage->origin;
     out->start = lineage->start_s;
-    out->revision = kv_revision(core->kv);
     out->keys = kv_stats(core->kv).keys;
     out->has_leader = core->leader != RAFT_NONE;
-    size_t count;
-    const struct kv_member *members = kv_members(core->kv, &count);
-    out->members = arena_alloc(arena, DESCRIBED_MEMBERS * sizeof *out->members);
-    for (size_t i = 0; i < count && i < DESCRIBED_MEMBERS; i++) {
-        out->members[out->n_members++] = name_of(members[i].name, members[i].id, arena);
-    }
-    out->voters = (uint32_t)kv_voter_count(core->kv);
+    out->standing->cluster_id = core->config.cluster_id;
+    out->standing->has_quorum = has_quorum(core);
+    out->standing->empty =
+        !out->standing->pending && out->revision <= 1 && raft_term_at(core->raft, raft_last_index(core->raft)) <= 1;
     describe_self(core, out, arena);
     return out;
 }
@@ -121,32 +162,29 @@ static bool yields_to(const Kedgepb__History *own, const Kedgepb__History *other
 {
     const bool is_older = other->start > 0 ? other->start < own->start : other->revision > 1;
     return own->origin == KV_LINEAGE_BOOTSTRAP && own->voters == 1 && own->id != 0 && other->id != 0 && is_older &&
-           !CANARY(SECOND_CLUSTER_SERVES);
+           !other->standing->pending && !CANARY(SECOND_CLUSTER_SERVES);
 }
 
-/* Whether two members were each restored as the only voter, and the other restore is the operator's later decision. Each
- * expects the other as a learner, so the one that yields joins at its next start. */
-static bool is_superseded_restore(const Kedgepb__History *own, const Kedgepb__History *other)
+/* `snapshot restore` with the flags of a cluster's first member makes a cluster of one, under the same ID. */
+static bool was_restored_alone(const struct core *core, const Kedgepb__History *own, const Kedgepb__History *other)
 {
-    const bool is_earlier = own->start != other->start ? own->start < other->start : own->id < other->id;
-    return own->origin == KV_LINEAGE_RESTORE && other->origin == KV_LINEAGE_RESTORE && own->voters == 1 &&
-           other->voters == 1 && own->n_members > 1 && other->n_members > 1 && own->id != 0 && other->id != 0 &&
-           is_earlier;
+    return own->origin == KV_LINEAGE_RESTORE && own->voters == 1 && core->fence.takeover.command_ms == 0 &&
+           takeover_place(other, own) == KEDGEPB__STANDING__PLACE__VOTER && other->standing->has_quorum &&
+           other->voters > 1 && !kv_member_removed(core->kv, other->member_id);
 }
 
-static void yield_if_younger(struct core *core, const Kedgepb__History *other)
+static void yield_if_younger(struct core *core, const Kedgepb__History *own, const Kedgepb__History *other)
 {
     struct arena arena = {0};
-    const Kedgepb__History *own = core_history_describe(core, &arena);
-    const bool may_yield = core->env->damaged != NULL && raft_status(core->raft).voter;
-    if (may_yield && is_superseded_restore(own, other) && !kv_member_removed(core->kv, other->member_id)) {
+    const bool may_yield = core->env->damaged != NULL && raft_status(core->raft).voter &&
+                           other->standing->cluster_id == core->config.cluster_id;
+    if (may_yield && was_restored_alone(core, own, other)) {
         repair_lost_log_report(
             core, CORE_DAMAGE_DIVERGED,
-            arena_printf(
-                &arena,
-                "a later restore has replaced this member's, and lacks any write that this member has accepted "
-                "since: member %s at %s is the only voter of that cluster",
-                other->name, other->peer_urls));
+            arena_printf(&arena,
+                         "this member was restored as a cluster of one, but member %s at %s serves in "
+                         "a cluster that lists it",
+                         other->name, other->peer_urls));
     } else if (may_yield && yields_to(own, other)) {
         repair_lost_log_report(
             core, CORE_DAMAGE_DIVERGED,
@@ -156,6 +194,61 @@ static void yield_if_younger(struct core *core, const Kedgepb__History *other)
                          other->name, other->peer_urls, other->revision, other->keys, other->keys == 1 ? "" : "s"));
     }
     arena_free(&arena);
+}
+
+/* 0.2.0 describes no standing, but its leader overtakes a restore like any other. */
+static const Kedgepb__History *with_standing(const Kedgepb__History *other, const Kedgepb__History *own,
+                                             struct arena *arena)
+{
+    if (other->standing != NULL) {
+        return other;
+    }
+    Kedgepb__History *copy = takeover_describe_members(NULL, 0, false, arena);
+    Kedgepb__Standing *standing = copy->standing;
+    *copy = *other;
+    copy->standing = standing;
+    standing->cluster_id = own->standing->cluster_id;
+    standing->has_quorum = other->has_leader;
+    for (size_t i = 0; i < own->n_members; i++) {
+        standing->address = strcmp(own->members[i], other->name) == 0 ? own->standing->addresses[i] : standing->address;
+    }
+    for (size_t i = 0; i < other->n_members; i++) {
+        if (strcmp(other->members[i], own->name) == 0) {
+            standing->n_addresses = standing->n_places = 1;
+            standing->addresses[0] = own->standing->address;
+            standing->places[0] = KEDGEPB__STANDING__PLACE__VOTER;
+        }
+    }
+    return copy;
+}
+
+static unsigned react(struct core *core, const Kedgepb__History *own, const Kedgepb__History *other,
+                      struct takeover_verdict *verdict, struct arena *arena)
+{
+    struct fence *fence = &core->fence;
+    const int64_t now_ms = propose_wall_now_ms(core);
+    struct takeover_party *peer = arena_alloc(arena, sizeof *peer);
+    *peer = (struct takeover_party){other, now_ms - DELIVERY_MS - core->config.election_ms, now_ms};
+    const bool alone = fence->takeover.command_ms != 0 && own->voters == 1 && raft_status(core->raft).voter;
+    *verdict = takeover_decide(&(struct takeover_facts){.own = {own, now_ms, now_ms},
+                                                        .running = true,
+                                                        .alone = alone && fence_caught_up(core),
+                                                        .with_others = fence->takeover.with_others,
+                                                        .peers = peer,
+                                                        .peer_count = 1});
+    const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
+    unsigned reaction = alone && other->standing->has_quorum && !is_added && !fence->warned ? CORE_CONFLICT_WARNED : 0;
+    fence->warned |= reaction != 0;
+    if (verdict->outcome == TAKEOVER_OVERTAKEN) {
+        return reaction | CORE_CONFLICT_OVERTAKEN | CORE_CONFLICT_RESTART;
+    }
+    const bool may_leave = verdict->outcome == TAKEOVER_JOIN || verdict->outcome == TAKEOVER_UNSURE ||
+                           verdict->outcome == TAKEOVER_DISMISSED ||
+                           (is_added && other->standing->has_quorum && !own->has_leader);
+    if (may_leave && core->config.self_heal != SELF_HEAL_OFF && core->now_ms >= fence->reconsider_ms) {
+        reaction |= CORE_CONFLICT_RESTART;
+    }
+    return reaction;
 }
 
 /* The member's own slot, or else the one that has been unused for the longest time. */
@@ -171,18 +264,24 @@ static struct fence_conflict *slot_for(struct fence *fence, uint64_t member_id)
     return oldest;
 }
 
-bool core_history_conflict(struct core *core, const Kedgepb__History *other)
+struct core_conflict core_history_conflict(struct core *core, const Kedgepb__History *other, struct arena *arena)
 {
     struct fence_conflict *slot = slot_for(&core->fence, other->member_id);
-    bool is_new = slot->until_ms <= core->now_ms;
+    struct core_conflict conflict = {.flags = slot->until_ms <= core->now_ms ? CORE_CONFLICT_NEW : 0};
     slot->member_id = other->member_id;
     slot->until_ms = core->now_ms + CORE_CONFLICT_MS;
     slot->description.len = 0;
     pb_append(&slot->description, &other->base);
-    if (!core->stopping) {
-        yield_if_younger(core, other);
+    if (core->stopping) {
+        return conflict;
     }
-    return is_new;
+    const Kedgepb__History *own = core_history_describe(core, arena);
+    other = with_standing(other, own, arena);
+    yield_if_younger(core, own, other);
+    if (!core_files_missing(core)) { /* a restart would lose the open files */
+        conflict.flags |= react(core, own, other, &conflict.verdict, arena);
+    }
+    return conflict;
 }
 
 Kedgepb__History **core_history_conflicts(const struct core *core, struct arena *arena, size_t *count)
@@ -191,7 +290,7 @@ Kedgepb__History **core_history_conflicts(const struct core *core, struct arena 
     *count = 0;
     for (size_t i = 0; i < FENCE_CONFLICTS; i++) {
         const struct fence_conflict *slot = &core->fence.conflicts[i];
-        if (slot->until_ms > core->now_ms && !kv_member_removed(core->kv, slot->member_id)) {
+        if (slot->until_ms > core->now_ms && !core_stops_other_history(core, slot->member_id)) {
             struct bytes encoded = arena_copy(arena, buffer_bytes(&slot->description));
             out[*count] = (Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, encoded, arena, NULL);
             *count += out[*count] != NULL;

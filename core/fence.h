@@ -18,13 +18,34 @@
 /* Describes this member's history. The result is in the arena. */
 Kedgepb__History *core_history_describe(const struct core *core, struct arena *arena);
 
+enum core_conflict_flag {
+    CORE_CONFLICT_NEW = 1,
+    CORE_CONFLICT_WARNED = 2,    /* see REPAIR_MARK_WARNED */
+    CORE_CONFLICT_OVERTAKEN = 4, /* see REPAIR_MARK_OVERTAKEN */
+    CORE_CONFLICT_RESTART = 8,   /* the member must restart before its next turn, and repeat its start decision */
+};
+
+struct core_conflict {
+    unsigned flags; /* for repair_note_conflict */
+    struct takeover_verdict verdict;
+};
+
 /* The member that `other` describes was refused, or has refused this one, because their identities conflict. `other` is
- * copied. Returns true if the conflict is new.
+ * copied. The result points into it and into the arena.
  *
  * The only voter of a bootstrapped cluster yields to an older history: it must have lost its disk, and had no peer to
- * ask before it bootstrapped again. The only voter of a restored cluster yields to the only voter of a later restore.
- * It reports CORE_DAMAGE_DIVERGED from inside this call. */
-bool core_history_conflict(struct core *core, const Kedgepb__History *other);
+ * ask before it bootstrapped again. The only voter from `snapshot restore` yields to a quorum that lists it. Both report
+ * CORE_DAMAGE_DIVERGED from inside this call. */
+struct core_conflict core_history_conflict(struct core *core, const Kedgepb__History *other, struct arena *arena);
+
+/* Whether a member of another history is told that it was removed, which stops it. A history that may be a restore never
+ * does that, because a restore of 0.2.0 lists all earlier members as removed. */
+bool core_stops_other_history(const struct core *core, uint64_t id);
+/* Whether a restore holds this place for a member that has not started in it yet. */
+bool core_expects(const struct core *core, uint64_t id);
+/* Whether this run started on data from `kedgeutl restore` or `recover` that no write had followed. */
+bool core_is_newly_restored(const struct core *core);
+bool core_awaits_majority(const struct core *core); /* see takeover_awaits_majority */
 
 /* The current conflicts, one for each member. The result is in the arena. */
 Kedgepb__History **core_history_conflicts(const struct core *core, struct arena *arena, size_t *count);

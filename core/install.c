@@ -155,7 +155,8 @@ static void record(struct core *core)
     }
     CHECK(kv_applied_index(core->install.kv) == core->install.at.index, "the WAL would record another position");
     core->install.stage = INSTALL_RECORDING;
-    core->install.job.checkpoint = (struct core_checkpoint){.at = core->install.at, .kv = core->install.kv};
+    core->install.job.checkpoint =
+        (struct core_checkpoint){.at = core->install.at, .kv = core->install.kv, .write_ms = fence_note_write(core)};
     raft_conf_state_copy(&core->install.job.checkpoint.conf, &core->install.conf);
     start_job(core, CORE_CHECKPOINT, recorded);
 }

@@ -32,6 +32,7 @@ struct core_save {
     struct raft_entry *entries; /* each holds a reference to its data, which the core drops after done */
     size_t count, capacity;
     struct raft_hard_state hard_state; /* all zero: none to write */
+    int64_t write_ms;                  /* for wal_set_write_time */
     bool must_sync;
     struct raft_save save;
 };
@@ -49,6 +50,7 @@ struct core_checkpoint {
     struct bytes data;        /* the .snap file's v2 JSON; the host fills it in core_env.start */
     struct buffer data_owner; /* owns `data`; freed by the core */
     const struct kv *kv;      /* the source of the membership; NULL = the core's state machine */
+    int64_t write_ms;         /* for wal_set_write_time, with a received snapshot */
     uint64_t backend_bytes;   /* the backend's size; set together with data */
     uint64_t first_index;     /* out: the oldest entry that remains in the WAL */
     /* If set, the WAL is corrupt, and is replaced by one that starts at this checkpoint. */

@@ -377,6 +377,9 @@ struct fence {
     struct core_job job;
     bool out;
     uint64_t retry_ms; /* 0 = the last job did not fail */
+    struct takeover_state takeover;
+    uint64_t reconsider_ms; /* no restart for a restore before this time */
+    bool warned;            /* CORE_CONFLICT_WARNED was reported */
     struct fence_conflict {
         uint64_t member_id, until_ms;
         struct buffer description; /* an encoded Kedgepb__History */

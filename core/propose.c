@@ -205,7 +205,7 @@ static bool must_wait(int error)
 
 /* After a pause, the other members may have closed their connections and elected another leader. The proposals of all
  * clients that waited would be lost, so they wait a little longer, until this member has found out. */
-static bool is_held(const struct core *core)
+bool propose_is_held(const struct core *core)
 {
     return core->now_ms < core->proposals.held_until_ms || was_paused(core, core_clock_ns(core) / 1000000);
 }
@@ -217,7 +217,7 @@ static int give_to_raft(struct core *core, struct core_request *request, struct 
     if (kind == PROPOSE_LEADING && raft_status(core->raft).role != RAFT_LEADER) {
         return ERR_NOT_LEADER;
     }
-    if (kind != PROPOSE_LEADING && is_held(core)) {
+    if (kind != PROPOSE_LEADING && propose_is_held(core)) {
         return ERR_NO_LEADER;
     }
     int error = raft_propose(core->raft, RAFT_ENTRY_NORMAL, data, &at);
@@ -279,10 +279,10 @@ static bool stores_nothing(const Etcdserverpb__InternalRaftRequest *internal)
 }
 
 /* A request arrives between two turns, and the last turn of an idle member may be long ago. */
-static int64_t wall_now_s(const struct core *core)
+int64_t propose_wall_now_ms(const struct core *core)
 {
     uint64_t now_ms = core_clock_ns(core) / 1000000;
-    return (core->wall_ms + (int64_t)(now_ms > core->now_ms ? now_ms - core->now_ms : 0)) / 1000;
+    return core->wall_ms + (int64_t)(now_ms > core->now_ms ? now_ms - core->now_ms : 0);
 }
 
 int propose_internal(struct core *core, struct core_request *request, Etcdserverpb__InternalRaftRequest *internal,
@@ -299,7 +299,8 @@ int propose_internal(struct core *core, struct core_request *request, Etcdserver
     request->id = core_next_id(core);
     request->kind = core_kind_of_entry(&internal->base);
     header.id = request->id;
-    header.time = wall_now_s(core);
+    header.time = propose_wall_now_ms(core) / 1000;
+    header.expiry = internal->lease_revoke != NULL && kind == PROPOSE_LEADING;
     if (request->who.name != NULL) {
         header.username = (char *)(uintptr_t)request->who.name;
         header.auth_revision = request->who.revision;

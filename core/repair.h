@@ -79,6 +79,9 @@ struct core_hash_difference {
 };
 struct core_hash_difference core_hash_difference(const struct core *core, struct arena *arena);
 
+/* True until a member with core_config.promote_self is a voter. */
+bool core_promotes_self(const struct core *core);
+
 enum core_repair_outcome {
     CORE_REPAIR_PROMOTED, /* core_config.promote_self: this member is a voter */
     /* The rebuilt backend agrees with the peers, and the CORRUPT alarms that this disproves are cleared. */

@@ -6,6 +6,7 @@
 #include "core/core_impl.h"
 
 #define TIMELY_READS 10
+#define TIMELY_READS_AFTER_RESTORE 2
 
 static void read_done(struct core_request *request, int error, ProtobufCMessage *response)
 {
@@ -26,10 +27,15 @@ static void proposal_done(struct core_request *request, int error, ProtobufCMess
     core->repair.promote.timely_reads = 0;
 }
 
+bool core_promotes_self(const struct core *core)
+{
+    return core->config.promote_self && !core->repair.promote.over;
+}
+
 static bool is_waiting(const struct core *core)
 {
     const struct repair_promote *promote = &core->repair.promote;
-    return core->config.promote_self && !promote->over && !promote->busy && !core->stopping && core->publish.done;
+    return core_promotes_self(core) && !promote->busy && !core->stopping && core->publish.done;
 }
 
 void repair_promote_slice(struct core *core)
@@ -51,7 +57,8 @@ void repair_promote_slice(struct core *core)
         return;
     }
     promote->due_ms = core->now_ms + core->config.election_ms;
-    if (promote->timely_reads < TIMELY_READS) {
+    /* After a restore, all writes are on one disk until there is a second voter. */
+    if (promote->timely_reads < (core->config.takeover.command_ms != 0 ? TIMELY_READS_AFTER_RESTORE : TIMELY_READS)) {
         promote->request = (struct core_request){.done = read_done, .owner = core};
         promote->busy = core_barrier(core, &promote->request) == 0;
         promote->timely_reads = promote->busy ? promote->timely_reads : 0;

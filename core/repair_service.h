@@ -11,7 +11,7 @@ struct core_repair_status {
     uint64_t member_id, applied, leader, history;
     struct raft_position last; /* the end of its log; zero from an older release */
     int64_t revision;
-    int64_t start_s;     /* of its lineage; 0 = unknown */
+    int64_t start_s;     /* of its lineage; only 0.2.0 reads it */
     bool serves;         /* self_heal is not off */
     bool heard;          /* the sender is a member, and core_heard_recently */
     bool removed;        /* the sender's ID was removed */

@@ -75,7 +75,9 @@ static void save_start(struct core *core, const struct raft_update *update, stru
         save->capacity = update->append_count;
         save->entries = mem_realloc(save->entries, save->capacity * sizeof *save->entries);
     }
+    bool has_write = false;
     for (size_t i = 0; i < update->append_count; i++) {
+        has_write = has_write || takeover_is_client_write(&update->append[i]);
         save->entries[i] = update->append[i];
         core->saves.bytes += raft_entry_bytes(&update->append[i]);
         if (save->entries[i].data != NULL) {
@@ -83,6 +85,7 @@ static void save_start(struct core *core, const struct raft_update *update, stru
         }
     }
     save->count = update->append_count;
+    save->write_ms = has_write ? fence_note_write(core) : core->fence.takeover.write_ms;
     if (state.term != 0 && state.commit < install_commit(core)) {
         state.commit = install_commit(core); /* the WAL already records that commit index */
     }

@@ -79,6 +79,7 @@ static struct core_config core_settings(struct member *member, bool have_log)
             gates_on(&config->gates, GATE_COMPACT_HASH_CHECK) ? (uint64_t)config->compact_hash_check_ns / 1000000 : 0,
         .lineage_seed = random_entropy(),
         .self_heal = config->self_heal,
+        .takeover = member->takeover,
         .promote_self = (member->marks & REPAIR_MARK_PROMOTE) != 0,
         .hash_rebuilt = (member->marks & REPAIR_MARK_REBUILT) != 0,
         .backend_replayed = (member->marks & REPAIR_MARK_REPLAYED) != 0,

@@ -36,6 +36,7 @@ struct member {
     struct backend *backend;
     struct wal_contents contents;
     unsigned marks; /* enum repair_mark */
+    struct takeover_state takeover;
 };
 
 /* Opens or creates the data directory and starts the member on the loop. On any error, logs the cause and the path and

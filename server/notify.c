@@ -17,6 +17,7 @@
 struct word {
     struct list node;
     const char *text;
+    bool posted;
 };
 
 static struct {
@@ -116,7 +117,8 @@ void notify_busy(bool busy)
 static void post(struct word *word)
 {
     notify_busy(false);
-    if (manager.socket != NULL) {
+    if (manager.socket != NULL && !word->posted) {
+        word->posted = true;
         mailbox_post(&manager.words, &word->node);
     }
 }

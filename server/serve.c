@@ -6,6 +6,8 @@
 #include "base/net/address.h"
 #include "base/os/clock.h"
 #include "base/version.h"
+#include "core/fence.h"
+#include "core/health/histories.h"
 #include "grpc/http/health_endpoint.h"
 #include "server/fd_limits.h"
 #include "server/notify.h"
@@ -191,7 +193,7 @@ static void removed(void *owner)
     struct serving *serving = owner;
     log_warn("this member was removed from the cluster; stopping", log_hex("local-member-id", serving->member.id));
     serving->removed_ms = loop_now_ms(&serving->loop);
-    host_note_outcast(&serving->member, REPAIR_MARK_REMOVED);
+    host_note_removal(&serving->member);
     serving->removal.fire = removal_due;
     loop_timer_set(&serving->loop, &serving->removal, loop_now_ms(&serving->loop) + REMOVED_STOP_MS);
 }
@@ -376,15 +378,31 @@ static void still_not_ready(struct loop_timer *timer)
     }
 }
 
+static void log_waiting_restore(const struct core *core)
+{
+    struct arena arena = {0};
+    const Kedgepb__History *own = core_history_describe(core, &arena);
+    if (own->standing->pending) {
+        log_warn("the restored member waits for a majority", log_str("state", histories_waiting(&arena, own)),
+                 log_str("advice", histories_waiting_advice(&arena, own)));
+    }
+    arena_free(&arena);
+}
+
 /* A member without a quorum never gets ready, and that is when its status matters most. During a normal start, a status
  * request waits like any other, so that it does not report the first election as an outage. */
 static void await_ready(struct serving *serving)
 {
-    uint64_t wait_ms = NOT_READY_ELECTIONS * serving->config->election_timeout_ms;
+    const bool awaits_majority = core_awaits_majority(serving->member.core);
+    uint64_t wait_ms = awaits_majority ? 0 : NOT_READY_ELECTIONS * serving->config->election_timeout_ms;
     serving->not_ready.fire = still_not_ready;
     loop_timer_set(&serving->loop, &serving->not_ready,
                    loop_now_ms(&serving->loop) + (wait_ms < NOT_READY_MAX_MS ? wait_ms : NOT_READY_MAX_MS));
     core_on_ready(serving->member.core, ready, serving);
+    if (awaits_majority) {
+        log_waiting_restore(serving->member.core);
+        notify_ready(); /* or `systemctl start` would block, and the operator would never start the next member */
+    }
 }
 
 /* Tunes malloc to avoid pauses. Blocks of 64 KiB or more, such as a batch's records, use mmap and go back to the OS

@@ -94,8 +94,6 @@ static int begin(struct snapshot_restore *r)
             return error;
         }
         restore_log_init(&r->log, c);
-        r->result.cluster_id = r->log.cluster_id;
-        r->result.member_id = r->log.member_id;
     }
     return open_input(r);
 }
@@ -160,8 +158,8 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes key, struct 
     if (error != 0) {
         return error;
     }
-    if (!r->config.dry_run && (r->table == BACKEND_MEMBERS || r->table == BACKEND_MEMBERS_REMOVED)) {
-        restore_log_retire(&r->log, key);
+    if (!r->config.dry_run && r->table == BACKEND_MEMBERS) {
+        restore_log_note_member(&r->log, value);
     }
     if (is_data(r->table)) {
         r->data_crc = crc32c(crc32c(r->data_crc, key.data, key.len), value.data, value.len);
@@ -240,23 +238,25 @@ static int add_row(void *arg, const struct backend_op *row)
 
 static int write_log(struct snapshot_restore *r)
 {
+    const uint64_t source = UINT64_C(1) << 63 | (uint64_t)r->result.source_revision << 32 | r->data_crc;
     if (r->config.into != NULL) {
-        return restore_log_write(&r->log, r->config.wal, r->config.data_dir);
+        return restore_log_write(&r->log, r->config.wal, r->config.data_dir, source);
     }
     const struct wal_config wal = {.fs = wal_fs_posix(), .dir = r->place.wal};
-    int error = restore_log_write(&r->log, &wal, r->place.snap);
+    int error = restore_log_write(&r->log, &wal, r->place.snap, source);
     return error != 0 ? error : restore_place_end(&r->place);
 }
 
 static int write_directory(struct snapshot_restore *r)
 {
+    restore_log_plan(&r->log);
+    r->result.cluster_id = r->log.cluster_id;
+    r->result.member_id = r->log.member_id;
+    r->result.members = r->log.chosen;
+    r->result.member_count = r->log.row_count;
     int error = r->cut == NULL || r->config.no_leases ? 0 : kv_as_of_leases(r->cut, add_row, r->build);
     for (size_t i = 0; i < r->log.row_count && error == 0; i++) {
         error = snapshot_build_add(r->build, &r->log.rows[i]);
-    }
-    for (size_t i = 0; i < r->log.retired.count && error == 0; i++) {
-        const struct backend_op removed = restore_log_removed_row(&r->log, r->log.retired.ids[i]);
-        error = snapshot_build_add(r->build, &removed);
     }
     for (size_t i = 0; i < sizeof r->log.marks / sizeof r->log.marks[0] && error == 0; i++) {
         error = snapshot_build_add(r->build, &r->log.marks[i]);
@@ -264,7 +264,8 @@ static int write_directory(struct snapshot_restore *r)
     const struct kv_lineage lineage = {.origin = KV_LINEAGE_RESTORE,
                                        .parent = r->config.parent_lineage,
                                        .fork_revision = r->result.source_revision,
-                                       .fingerprint = r->result.fingerprint};
+                                       .fingerprint = r->result.fingerprint,
+                                       .history = r->config.takeover != NULL ? r->config.takeover->history : 0};
     const struct backend_op row = kv_lineage_row(&lineage, &r->log.arena);
     error = error != 0 ? error : snapshot_build_add(r->build, &row);
     if (error == 0 && r->result.alarms > 0) {

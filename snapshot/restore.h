@@ -27,14 +27,17 @@ struct snapshot_restore_member {
     size_t peer_url_count;
 };
 
-/* Makes the restored member take the place of a cluster, so that the other members need no restore of their own. It
- * becomes the only voter, and they become learners that it expects (kv/cluster/learners.h). The cluster keeps its ID,
- * and all earlier member IDs count as removed. So a member that starts on its old data learns that it was replaced,
- * sets that data aside, and joins. */
+/* Makes the restored member take the place of a cluster, so that the other members need no restore of their own. Each
+ * of them gets a place under a new ID, and decides whether it joins (core/takeover.h). */
 struct snapshot_takeover {
     uint64_t cluster_id;
-    const uint64_t *old_ids; /* in addition to those in the snapshot */
-    size_t old_id_count;
+    int64_t command_ms; /* wall clock: the other members give up only writes from before this time */
+    uint64_t term;      /* the Raft term to continue with */
+    /* With --require-majority, a random history ID: all members are voters, and must know it before their first vote.
+     * With 0, the restored member is the only voter, and the others are learners. */
+    uint64_t history;
+    /* The members are only a guess. If the source's voters include all of them, the others are added. */
+    bool completes_members;
 };
 
 struct snapshot_restore_config {
@@ -109,6 +112,8 @@ struct snapshot_restore_result {
         fingerprint; /* of the restored data: members with different ones refuse each other (kv/cluster/lineage.h) */
     /* Not set by a dry run. */
     uint64_t cluster_id, member_id;
+    const struct snapshot_restore_member *members; /* valid until snapshot_restore_free */
+    size_t member_count;
 };
 
 struct snapshot_restore;

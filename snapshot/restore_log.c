@@ -1,6 +1,7 @@
 /* Creates the membership and the initial WAL of a restored cluster. */
 #include "snapshot/restore_log.h"
 
+#include "base/canary.h"
 #include "base/check.h"
 #include "base/error.h"
 #include "kv/cluster/members_json.h"
@@ -8,6 +9,7 @@
 #include "raft/codec.h"
 #include "raft/ids.h"
 #include "raft/wal/snap_file.h"
+#include "raft/wal/takeover_file.h"
 #include "raft/wal/wal.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -31,7 +33,9 @@ static void sort_members(struct restore_log *log)
 
 static bool is_learner(const struct restore_log *log, size_t i)
 {
-    return log->config->takeover != NULL && log->ids[i] != log->member_id;
+    const struct snapshot_takeover *takeover = log->config->takeover;
+    return takeover != NULL && (takeover->history == 0 || CANARY(RESTORE_SERVES_ALONE)) &&
+           log->ids[i] != log->member_id;
 }
 
 static void set_row(struct restore_log *log, size_t i)
@@ -60,23 +64,68 @@ static struct backend_op mark(struct restore_log *log, const char *name, uint64_
 
 void restore_log_init(struct restore_log *log, const struct snapshot_restore_config *config)
 {
-    size_t count = config->member_count;
+    *log = (struct restore_log){.config = config, .chosen = config->members, .row_count = config->member_count};
+}
+
+void restore_log_note_member(struct restore_log *log, struct bytes value)
+{
+    const struct snapshot_takeover *takeover = log->config->takeover;
+    struct members_json json;
+    const struct kv_member *m = &json.member;
+    if (takeover != NULL && takeover->completes_members && members_json_read(value, &log->arena, &json) == 0 &&
+        !m->learner && *m->name != '\0' && m->peer_url_count > 0) {
+        log->source_voters =
+            mem_realloc(log->source_voters, (log->source_voter_count + 1) * sizeof *log->source_voters);
+        log->source_voters[log->source_voter_count++] =
+            (struct snapshot_restore_member){m->name, (const char *const *)m->peer_urls, m->peer_url_count};
+    }
+}
+
+static bool source_has(const struct restore_log *log, const struct snapshot_restore_member *member)
+{
+    const uint64_t id = ids_member(member->peer_urls, member->peer_url_count, "");
+    size_t namesakes = 0;
+    bool found = false;
+    for (size_t i = 0; i < log->source_voter_count; i++) {
+        const struct snapshot_restore_member *m = &log->source_voters[i];
+        if (strcmp(m->name, member->name) == 0) {
+            namesakes++;
+            found |= ids_member(m->peer_urls, m->peer_url_count, "") == id;
+        }
+    }
+    return found && namesakes == 1;
+}
+
+/* kubeadm gives each member an --initial-cluster that ends with that member. */
+static void complete_members(struct restore_log *log)
+{
+    for (size_t i = 0; i < log->row_count; i++) {
+        if (!source_has(log, &log->chosen[i])) {
+            return;
+        }
+    }
+    log->chosen = log->source_voters;
+    log->row_count = log->source_voter_count;
+}
+
+void restore_log_plan(struct restore_log *log)
+{
+    const struct snapshot_restore_config *config = log->config;
     const struct snapshot_takeover *takeover = config->takeover;
-    *log = (struct restore_log){.config = config, .row_count = count, .at = {.index = count, .term = 1}};
+    complete_members(log);
+    const size_t count = log->row_count;
+    log->at = (struct raft_position){.index = count, .term = 1};
     log->members = arena_alloc(&log->arena, (count + 1) * sizeof *log->members);
     log->ids = arena_alloc(&log->arena, (count + 1) * sizeof *log->ids);
     log->rows = arena_zalloc(&log->arena, (count + 1) * sizeof *log->rows);
     for (size_t i = 0; i < count; i++) {
-        const struct snapshot_restore_member *m = &config->members[i];
+        const struct snapshot_restore_member *m = &log->chosen[i];
         log->members[i] = m;
         log->ids[i] = ids_member(m->peer_urls, m->peer_url_count, config->token);
         log->member_id = strcmp(m->name, config->name) == 0 ? log->ids[i] : log->member_id;
     }
     CHECK(log->member_id != 0, "%s is not a member", config->name);
     log->cluster_id = takeover != NULL ? takeover->cluster_id : ids_cluster(log->ids, count);
-    for (size_t i = 0; takeover != NULL && i < takeover->old_id_count; i++) {
-        raft_ids_add(&log->retired, takeover->old_ids[i]);
-    }
     sort_members(log);
     for (size_t i = 0; i < count; i++) {
         set_row(log, i);
@@ -86,23 +135,9 @@ void restore_log_init(struct restore_log *log, const struct snapshot_restore_con
     log->marks[2] = mark(log, MARK_RESTORED, log->at.index);
 }
 
-void restore_log_retire(struct restore_log *log, struct bytes key)
-{
-    uint64_t id;
-    if (log->config->takeover != NULL && members_json_read_key(key, &id) == 0) {
-        raft_ids_add(&log->retired, id);
-    }
-}
-
-struct backend_op restore_log_removed_row(struct restore_log *log, uint64_t id)
-{
-    return (struct backend_op){BACKEND_PUT, BACKEND_MEMBERS_REMOVED,
-                               bytes_str(arena_printf(&log->arena, "%" PRIx64, id)), bytes_str("removed")};
-}
-
 void restore_log_free(struct restore_log *log)
 {
-    free(log->retired.ids);
+    free(log->source_voters);
     arena_free(&log->arena);
 }
 
@@ -144,14 +179,18 @@ static int take_reason(struct restore_log *log, int error, char *reason)
 
 static int write_wal(struct restore_log *log, const struct wal_config *config, const struct raft_conf_state *conf)
 {
+    const struct snapshot_takeover *takeover = log->config->takeover;
     /* As in etcdutl's WAL, the vote goes to the lowest member ID. */
-    const struct raft_hard_state state = {.term = 1, .vote = conf->voters.ids[0], .commit = log->at.index};
+    const struct raft_hard_state state = {.term = takeover != NULL && takeover->term > 1 ? takeover->term : 1,
+                                          .vote = conf->voters.ids[0],
+                                          .commit = log->at.index};
     struct raft_entry *entries = entries_of(log);
     struct wal *wal;
     char *reason = NULL;
     int error = wal_create(config, (struct wal_metadata){log->member_id, log->cluster_id}, entries, log->row_count,
                            &state, &wal, &reason);
     if (error == 0) {
+        wal_set_write_time(wal, takeover != NULL ? takeover->command_ms : 0);
         error = wal_save_snapshot(wal, log->at, conf);
         reason = error == 0 ? NULL : mem_strdup(wal_reason(wal));
         wal_close(wal);
@@ -176,13 +215,13 @@ static int write_snap(struct restore_log *log, const struct wal_fs *fs, const ch
     }
     struct buffer json = {0};
     char *reason = NULL;
-    snap_file_v2_json(&json, members, log->row_count, log->retired.ids, log->retired.count, NULL);
+    snap_file_v2_json(&json, members, log->row_count, NULL, 0, NULL);
     int error = snap_file_write(fs, dir, log->at, conf, buffer_bytes(&json), &reason);
     buffer_free(&json);
     return take_reason(log, error, reason);
 }
 
-int restore_log_write(struct restore_log *log, const struct wal_config *wal, const char *snap_dir)
+int restore_log_write(struct restore_log *log, const struct wal_config *wal, const char *snap_dir, uint64_t source)
 {
     struct raft_conf_state conf = {0};
     for (size_t i = 0; i < log->row_count; i++) {
@@ -190,6 +229,10 @@ int restore_log_write(struct restore_log *log, const struct wal_config *wal, con
     }
     int error = write_snap(log, wal->fs, snap_dir, &conf);
     error = error != 0 ? error : write_wal(log, wal, &conf);
+    if (error == 0 && log->config->takeover != NULL) {
+        const struct takeover_file record = {log->member_id, log->config->takeover->command_ms, source, log->row_count};
+        error = take_reason(log, takeover_file_write(wal->fs, snap_dir, &record), NULL);
+    }
     free(conf.voters.ids);
     free(conf.learners.ids);
     return error;

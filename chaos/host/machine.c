@@ -249,6 +249,7 @@ static struct core_config core_settings(const struct machine *m, const struct st
                                 .initial_corrupt_check = settings->initial_check && !start->is_new,
                                 .lineage_seed = random_next(m->network->random),
                                 .self_heal = settings->self_heal,
+                                .takeover = start->facts.files.takeover,
                                 .promote_self = (marks & REPAIR_MARK_PROMOTE) != 0,
                                 .hash_rebuilt = (marks & REPAIR_MARK_REBUILT) != 0,
                                 .backend_replayed = (marks & REPAIR_MARK_REPLAYED) != 0,

@@ -83,9 +83,13 @@ static uint64_t active_since_ms(struct core_env *env, uint64_t id)
 static void report_conflict(struct machine *m, const struct machine *other)
 {
     struct arena arena = {0};
-    if (core_history_conflict(m->core, core_history_describe(other->core, &arena))) {
+    const unsigned flags = core_history_conflict(m->core, core_history_describe(other->core, &arena), &arena).flags;
+    if ((flags & CORE_CONFLICT_NEW) != 0) {
         machine_note(m, "refuses m%u, which has another history", other->slot);
-        machine_note_outcast(m, REPAIR_MARK_CONFLICT);
+    }
+    if (repair_note_conflict(&m->repairs, flags, m->network->settings.self_heal != SELF_HEAL_OFF) &&
+        m->exit == EXIT_NONE) {
+        m->exit = EXIT_FOR_REPAIR;
     }
     m->dirty = true; /* a real member turns after every event, which advances the clock of an idle core */
     arena_free(&arena);

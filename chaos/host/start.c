@@ -92,7 +92,8 @@ static void ask(struct start *start, const struct survey_asker *asker, struct su
         if (peer == NULL) {
             reply->failure = "it does not respond";
         } else {
-            memory_start_reply(peer->core, peer->cluster_id, asker->member_id, &start->arena, reply);
+            memory_start_reply(peer->core, peer->cluster_id, asker->member_id, start->host->wall_ms(start),
+                               &start->arena, reply);
         }
     }
 }

@@ -208,19 +208,13 @@ void command_force(struct member *m)
  * operator may run it on more machines by mistake. */
 static void take_over(struct trial *t, const struct buffer *snapshot, unsigned slots)
 {
-    uint64_t ids[MACHINES_MAX];
-    struct snapshot_takeover takeover = {.cluster_id = t->origin->cluster_id, .old_ids = ids};
-    const bool knows_ids = random_below(&t->random, 3) != 0, repeats = random_below(&t->random, 3) == 0;
+    struct snapshot_takeover takeover = {.cluster_id = t->origin->cluster_id,
+                                         .command_ms = HOST_EPOCH_MS + (int64_t)t->now_ms};
+    const bool repeats = random_below(&t->random, 3) == 0;
     bool restored = false;
     trial_note(t, "operator: stops all members, and lets %s of the slots %#x take over", repeats ? "each" : "one",
                slots);
     trial_count(t, COUNT_TAKEOVER);
-    each_member(m, t)
-    {
-        if (knows_ids && m->machine.id != 0) {
-            ids[takeover.old_id_count++] = m->machine.id;
-        }
-    }
     stop_all(t);
     each_member(m, t)
     {

@@ -42,7 +42,8 @@ void sim_repair_ask(struct start *start, const struct survey_asker *asker, struc
         if (peer == NULL) {
             reply->failure = "it does not answer";
         } else {
-            memory_start_reply(peer->core, m->sim->cluster_id, asker->member_id, &start->arena, reply);
+            memory_start_reply(peer->core, m->sim->cluster_id, asker->member_id, start->host->wall_ms(start),
+                               &start->arena, reply);
         }
     }
 }

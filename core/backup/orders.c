@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include "base/pb/pb.h"
 #include "core/backup/orders.pb-c.h"
-#include "kv/cluster/learners.h"
+#include "core/fence.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -219,7 +219,7 @@ static size_t list_peers(struct backup_agent *agent, struct backup_peer *peers)
     const struct kv_member *members = kv_members(core_kv(agent->config.core), &count);
     for (size_t i = 0; i < count && n < BACKUP_PEERS; i++) {
         bool self = members[i].id == own_id(agent);
-        if (kv_learner_is_expected(&members[i])) {
+        if (core_expects(agent->config.core, members[i].id)) {
             continue; /* it has never run, so the first backup after a restore need not wait for its permit to expire */
         }
         peers[n++] = (struct backup_peer){.id = members[i].id,

@@ -11,6 +11,7 @@
 #define FINDING_KINDS(X)                                                                                               \
     X(FILES_MISSING, "files-missing", CRITICAL, "data-directory-deleted-or-moved")                                     \
     X(HISTORY_CONFLICT, "history-conflict", CRITICAL, "two-histories")                                                 \
+    X(RESTORE_WAITING, "restore-waiting", CRITICAL, "restore-waiting")                                                 \
     X(NO_LEADER, "no-leader", CRITICAL, "no-leader")                                                                   \
     X(NOT_JOINED, "not-joined", CRITICAL, "no-leader")                                                                 \
     X(CORRUPT_ALARM, "corrupt-alarm", CRITICAL, "data-corruption-corrupt-alarm")                                       \

@@ -42,6 +42,7 @@ struct gate gate_ready(struct arena *arena, const struct diagnosis_member *membe
     {
         const char *why = why_not_caught_up(&view, member);
         why = why == NULL && member->vitals->starting ? "does not serve clients yet" : why;
+        why = why == NULL && member->vitals->promoting ? "is not a voter yet" : why;
         if (why != NULL) {
             return (struct gate){.reason = arena_printf(arena, "%s %s.", member->name, why)};
         }

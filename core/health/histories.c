@@ -4,6 +4,7 @@
 #include "base/text/escape.h"
 #include "base/text/human.h"
 #include "base/text/shell.h"
+#include "core/takeover.h"
 #include "kv/cluster/lineage.h"
 #include <inttypes.h>
 #include <string.h>
@@ -218,8 +219,11 @@ static const char *steps_with_quorum(const struct choice *choice)
         const char *name = word(arena, choice->others[i]->name);
         /* `member replace` refuses to replace a member that serves. */
         const char *stop = choice->others[i]->has_leader ? arena_printf(arena, "stop %s, ", name) : "";
+        const bool is_expected =
+            takeover_place(choice->kept->members[0], choice->others[i]) == KEDGEPB__STANDING__PLACE__EXPECTED;
         const char *step =
-            lists(choice->kept, choice->others[i]->name)
+            is_expected ? arena_printf(arena, "stop %s, move its data directory aside, and start it", name)
+            : lists(choice->kept, choice->others[i]->name)
                 ? arena_printf(arena,
                                "%srun `%s member replace %s`, and restart %s if it is not running, so that it "
                                "moves its data to damaged/ and joins",
@@ -233,6 +237,13 @@ static const char *steps_with_quorum(const struct choice *choice)
 static const char *steps_without_quorum(const struct choice *choice)
 {
     struct arena *arena = choice->arena;
+    const Kedgepb__Standing *standing = choice->kept->members[0]->standing;
+    if (standing != NULL && standing->pending) {
+        return arena_printf(
+            arena,
+            "stop all members, move the data directory of %s aside, repeat the restore on %s, and start the members",
+            names(arena, choice->others, choice->foreign_count), printable(arena, choice->kept->members[0]->name));
+    }
     const char *text = arena_printf(
         arena,
         "it has no quorum, so start any member that still has it and check again; if there is none, stop %s, and "
@@ -269,4 +280,28 @@ const char *histories_advice(struct arena *arena, struct histories histories)
                             choice.kept->has_quorum ? steps_with_quorum(&choice) : steps_without_quorum(&choice));
     }
     return text;
+}
+
+/* --- a restore that waits ----------------------------------------------------------------------------------------- */
+
+const char *histories_waiting(struct arena *arena, const Kedgepb__History *restored)
+{
+    return arena_printf(arena, "%s was restored to revision %" PRId64 ", and waits until %u of the %u members run.",
+                        printable(arena, restored->name), restored->standing->restored_revision,
+                        restored->voters / 2 + 1, restored->voters);
+}
+
+const char *histories_waiting_advice(struct arena *arena, const Kedgepb__History *restored)
+{
+    const char *others = "";
+    for (size_t i = 0, at = 0; i < restored->n_members; i++) {
+        if (strcmp(restored->members[i], restored->name) != 0) {
+            others = arena_printf(arena, "%s%s%s", others, separator(at++, restored->n_members - 1),
+                                  printable(arena, restored->members[i]));
+        }
+    }
+    return arena_printf(arena,
+                        "start %s, and read the log of any that does not join; if they are lost for good, stop %s, and "
+                        "repeat the restore without --require-majority",
+                        others, printable(arena, restored->name));
 }

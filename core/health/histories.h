@@ -30,4 +30,8 @@ const char *histories_advice(struct arena *arena, struct histories histories);
 /* The command that puts the member's unlisted_peer_urls into the member list. */
 const char *histories_update_command(struct arena *arena, const Kedgepb__History *member);
 
+/* The state of a restored member that waits for a majority, and what to do about it. */
+const char *histories_waiting(struct arena *arena, const Kedgepb__History *restored);
+const char *histories_waiting_advice(struct arena *arena, const Kedgepb__History *restored);
+
 #endif

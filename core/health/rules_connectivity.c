@@ -416,7 +416,8 @@ void check_connectivity(struct report *report)
         report_finding(report, FINDING_NOT_JOINED, view_select(view, NULL),
                        "This member does not know any other member yet: it is waiting to join the cluster.",
                        "check that the other members can reach its peer URL: run kedgectl member list against them");
-    } else if (view->leader == 0 && !report_has(report, FINDING_HISTORY_CONFLICT)) {
+    } else if (view->leader == 0 && !report_has(report, FINDING_HISTORY_CONFLICT) &&
+               !report_has(report, FINDING_RESTORE_WAITING)) {
         explain_no_leader(report, &broken);
     }
     check_absent_members(report);

@@ -42,11 +42,34 @@ static struct histories collect(const struct cluster_view *view)
     return histories_of(view->arena, all, count);
 }
 
+static bool is_any(const struct cluster_view *view, const struct member_view *member)
+{
+    (void)view;
+    (void)member;
+    return true;
+}
+
+static void check_waiting_restore(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    view_each(member, view)
+    {
+        const Kedgepb__History *own = member->vitals->history;
+        if (view->leader == 0 && own != NULL && own->standing != NULL && own->standing->pending && own->voters > 1) {
+            mark_explained(view_select(view, is_any));
+            report_finding(report, FINDING_RESTORE_WAITING, view_only(view, member),
+                           histories_waiting(view->arena, own), histories_waiting_advice(view->arena, own));
+            return;
+        }
+    }
+}
+
 void check_histories(struct report *report)
 {
     const struct cluster_view *view = report->view;
     const struct histories histories = has_conflict(view) ? collect(view) : (struct histories){0};
     if (histories.count < 2) {
+        check_waiting_restore(report);
         return;
     }
     struct member_set members = view_select(view, NULL);

@@ -119,10 +119,18 @@ static void forget_finished_restarts(struct vitals *v)
     }
 }
 
+static void notice_restore(struct vitals *v)
+{
+    if (core_is_newly_restored(v->core)) {
+        vitals_add_event(v, "the cluster was restored to revision %" PRId64, core_lineage(v->core)->fork_revision);
+    }
+}
+
 static void notice_leader(struct vitals *v, const struct raft_status *raft)
 {
     if (v->count == 0) {
         v->leader_since_ms = core_now_ms(v->core);
+        notice_restore(v);
     }
     if (raft->leader == v->told.leader) {
         return;
@@ -431,6 +439,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->syncs = report_pace(v, arena, offsetof(struct vitals_second, syncs), &last.syncs);
     out->applied_per_s = (double)(last.applied - recent->applied) / RECENT_S;
     out->starting = !core_ready(v->core);
+    out->promoting = core_promotes_self(v->core);
     out->files_missing = core_files_missing(v->core);
     out->disk_full = core_disk_full(v->core);
     out->size = kv.size_bytes;

@@ -114,6 +114,9 @@ int checkpoint_save(struct log_jobs *log, struct core_checkpoint *checkpoint)
         log_jobs_working(log, LOG_CHECKPOINTING, false);
     }
     FAILPOINT(raftBeforeWALSaveSnaphot);
+    if (checkpoint->write_ms != 0) {
+        wal_set_write_time(log->wal, checkpoint->write_ms);
+    }
     if (error == 0) {
         error = checkpoint->repair != NULL ? repair_wal(log, checkpoint, &reason)
                                            : wal_save_snapshot(log->wal, checkpoint->at, &checkpoint->conf);

@@ -43,6 +43,9 @@ static int save(struct log_jobs *log, const struct core_save *save)
     CHECK(!log->refusing, "a save after a refused one would leave a gap");
     CHECK(save->count == 0 || save->must_sync, "entries must be synced before they are reported");
     log_jobs_working(log, LOG_COLLECTING, true);
+    if (save->count > 0) {
+        wal_set_write_time(log->wal, save->write_ms);
+    }
     int error = wal_save(log->wal, save->entries, save->count, has_state ? &save->hard_state : NULL);
     if (error == 0) {
         log_jobs_working(log, LOG_COLLECTING, false);

@@ -4,10 +4,12 @@
  */
 #include "core/member/repair_log.h"
 
+#include "base/canary.h"
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/text/rfc3339.h"
+#include "core/fence.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -20,9 +22,10 @@
 static const char *const kind_names[REPAIR_KINDS] = {"wal", "database", "hash", "replace"};
 static const char *const state_names[REPAIR_STATES] = {"needed", "begun", "finished", "declined"};
 /* In the order of the bits of enum repair_mark. */
-static const char *const mark_names[] = {"repair-database", "repair-hash",     "repair-lost",    "repair-removed",
-                                         "repair-asked",    "repair-joining",  "repair-promote", "repair-rebuilt",
-                                         "repair-replayed", "repair-conflict", "repair-forced",  "repair-diverged"};
+static const char *const mark_names[] = {"repair-database",   "repair-hash",     "repair-lost",       "repair-removed",
+                                         "repair-asked",      "repair-joining",  "repair-promote",    "repair-rebuilt",
+                                         "repair-replayed",   "repair-conflict", "repair-forced",     "repair-diverged",
+                                         "restore-overtaken", "restore-warned",  "restore-reconsider"};
 #define MARKS (sizeof mark_names / sizeof mark_names[0])
 
 const char *repair_kind_name(enum repair_kind kind)
@@ -258,6 +261,12 @@ int repair_log_append(const struct repair_log *log, const struct repair_record *
     return error_of(error);
 }
 
+bool repair_is_planned(const struct repair_record *record)
+{
+    return record->kind == REPAIR_REPLACE &&
+           (strcmp(record->cause, REPAIR_CAUSE_PLANNED) == 0 || strcmp(record->cause, REPAIR_CAUSE_RESTORED) == 0);
+}
+
 bool repair_log_allows(const struct repair_log *log, enum repair_kind kind, int64_t wall_ms)
 {
     struct repair_history history;
@@ -266,7 +275,8 @@ bool repair_log_allows(const struct repair_log *log, enum repair_kind kind, int6
     for (size_t i = 0; i < history.count; i++) {
         /* Lines from the near future count too, so that a clock that steps back does not lift the limit. */
         const struct repair_record *record = &history.records[i];
-        recent += record->state == REPAIR_BEGUN && llabs(wall_ms - record->time_ms) < REPAIR_WINDOW_MS;
+        recent += record->state == REPAIR_BEGUN && !repair_is_planned(record) &&
+                  llabs(wall_ms - record->time_ms) < REPAIR_WINDOW_MS;
     }
     bool allowed = recent < REPAIR_LIMIT || repair_history_unfinished(&history, kind) != NULL;
     repair_history_free(&history);
@@ -440,6 +450,17 @@ enum repair_kind repair_log_classify(const struct repair_log *log, enum core_dam
         (void)repair_marks_set(log, REPAIR_MARK_DIVERGED); /* repair_log_need reports it if marks cannot be written */
     }
     return kinds[damage];
+}
+
+bool repair_note_conflict(const struct repair_log *log, unsigned flags, bool self_heals)
+{
+    const bool overtaken = (flags & CORE_CONFLICT_OVERTAKEN) != 0, restarts = (flags & CORE_CONFLICT_RESTART) != 0;
+    unsigned marks = (flags & CORE_CONFLICT_NEW) != 0 && self_heals ? REPAIR_MARK_CONFLICT : 0;
+    marks |= (flags & CORE_CONFLICT_WARNED) != 0 ? REPAIR_MARK_WARNED : 0;
+    marks |= overtaken && !CANARY(OVERTAKEN_FORGOTTEN) ? REPAIR_MARK_OVERTAKEN : 0;
+    marks |= restarts ? REPAIR_MARK_RECONSIDER : 0;
+    /* Without a mark, only a restored member asks its peers when it starts. */
+    return (repair_marks_set(log, marks) == 0 && restarts) || overtaken;
 }
 
 unsigned repair_marks_settled_by(enum core_repair_outcome outcome)

@@ -45,6 +45,10 @@ struct repair_record {
 
 /* The cause that is recorded when an operator has replaced a member whose files are intact. */
 #define REPAIR_CAUSE_PLANNED "the cluster has replaced this member"
+#define REPAIR_CAUSE_RESTORED "the cluster was restored"
+
+/* Whether the record has one of those causes. It then says nothing about the disk. */
+bool repair_is_planned(const struct repair_record *record);
 
 struct repair_history {
     struct repair_record *records; /* oldest first */
@@ -84,18 +88,23 @@ int repair_log_set_aside(const struct repair_log *log, const char *from_dir, con
 /* --- marks -------------------------------------------------------------------------------------------------------- */
 
 enum repair_mark {
-    REPAIR_MARK_DATABASE = 1,    /* the database is corrupt, even if it opens */
-    REPAIR_MARK_HASH = 2,        /* the database differs from those of a majority */
-    REPAIR_MARK_LOST = 4,        /* the WAL lacks acknowledged entries: the member must never use its ID again */
-    REPAIR_MARK_REMOVED = 8,     /* the cluster has removed this member */
-    REPAIR_MARK_ASKED = 16,      /* the member has asked to be replaced */
-    REPAIR_MARK_JOINING = 32,    /* the old data is set aside, and the new WAL may not exist yet */
-    REPAIR_MARK_PROMOTE = 64,    /* this learner promotes itself; the host clears the mark when it is a voter */
-    REPAIR_MARK_REBUILT = 128,   /* the database was rebuilt; the host clears the mark when the hashes agree */
-    REPAIR_MARK_REPLAYED = 256,  /* the rebuild used the member's own files; cleared with REPAIR_MARK_REBUILT */
-    REPAIR_MARK_CONFLICT = 512,  /* the last run met a member of another history */
-    REPAIR_MARK_FORCED = 1024,   /* --force-new-cluster has taken effect; a start without it clears the mark */
-    REPAIR_MARK_DIVERGED = 2048, /* the member has writes that its peers lack, so only an operator can choose */
+    REPAIR_MARK_DATABASE = 1,     /* the database is corrupt, even if it opens */
+    REPAIR_MARK_HASH = 2,         /* the database differs from those of a majority */
+    REPAIR_MARK_LOST = 4,         /* the WAL lacks acknowledged entries: the member must never use its ID again */
+    REPAIR_MARK_REMOVED = 8,      /* the cluster has removed this member */
+    REPAIR_MARK_ASKED = 16,       /* the member has asked to be replaced */
+    REPAIR_MARK_JOINING = 32,     /* the old data is set aside, and the new WAL may not exist yet */
+    REPAIR_MARK_PROMOTE = 64,     /* this learner promotes itself; the host clears the mark when it is a voter */
+    REPAIR_MARK_REBUILT = 128,    /* the database was rebuilt; the host clears the mark when the hashes agree */
+    REPAIR_MARK_REPLAYED = 256,   /* the rebuild used the member's own files; cleared with REPAIR_MARK_REBUILT */
+    REPAIR_MARK_CONFLICT = 512,   /* the last run met a member of another history */
+    REPAIR_MARK_FORCED = 1024,    /* --force-new-cluster has taken effect; a start without it clears the mark */
+    REPAIR_MARK_DIVERGED = 2048,  /* the member has writes that its peers lack, so only an operator can choose */
+    REPAIR_MARK_OVERTAKEN = 4096, /* the cluster has moved on since this member's restore (core/takeover.h) */
+    /* This restored member has met another quorum that had no learner for it. One that appears later is therefore the
+     * operator's answer to that conflict, and not left over from before the restore. */
+    REPAIR_MARK_WARNED = 8192,
+    REPAIR_MARK_RECONSIDER = 16384, /* the last run has restarted in order to join a restore */
 };
 
 const char *repair_mark_name(enum repair_mark mark); /* the name of its file */
@@ -114,6 +123,9 @@ int repair_log_need(const struct repair_log *log, enum repair_kind kind, uint64_
 /* For core_env.damaged: the kind of repair that the damage needs, for repair_log_need. If the next start must know more
  * than that kind, this sets the mark for it. */
 enum repair_kind repair_log_classify(const struct repair_log *log, enum core_damage damage);
+
+/* Sets the marks for the flags of core_history_conflict. Returns true if the host must restart the member now. */
+bool repair_note_conflict(const struct repair_log *log, unsigned flags, bool self_heals);
 
 /* The marks that the host clears after CORE_REPAIR_PROMOTED or CORE_REPAIR_HASH_AGREES. */
 unsigned repair_marks_settled_by(enum core_repair_outcome outcome);

@@ -2,7 +2,6 @@
 #include "core/start/decide.h"
 
 #include "base/canary.h"
-#include "kv/cluster/learners.h"
 
 static struct start_decision act(enum start_action action)
 {
@@ -156,13 +155,42 @@ static struct start_decision get_new_id(const struct start_facts *f)
     return f->help == START_NOT_ASKED ? act(START_ASK_REPLACEMENT) : wait_for(START_NO_REPLACEMENT, 0);
 }
 
-bool start_took_over_in_vain(const struct start_facts *f)
+/* --- restores ----------------------------------------------------------------------------------------------------- */
+
+bool start_joins_restore(const struct start_facts *f)
+{
+    return f->takeover.outcome == TAKEOVER_JOIN && f->survey.expected && !forces(f) &&
+           (repairs(f) || f->files.damage == START_EMPTY);
+}
+
+static struct start_decision join_restore(const struct start_facts *f)
+{
+    if (!f->survey.quorum && !f->place_is_free) {
+        return wait_for(START_UNCONFIRMED_LEARNER, waiting_advice(f));
+    }
+    return act(f->checked ? START_JOIN : START_CHECK_CLUSTER);
+}
+
+static bool is_overtaken(const struct start_facts *f)
+{
+    return (f->files.marks & REPAIR_MARK_OVERTAKEN) != 0 || f->takeover.outcome == TAKEOVER_OVERTAKEN;
+}
+
+/* How to keep the others' data, and how to keep this member's. */
+static unsigned choice_advice(const struct start_facts *f)
 {
     const struct survey *survey = &f->survey;
-    const bool is_later = f->files.start_s > survey->start_s && survey->start_s != 0;
-    const bool is_awaited_by_restore = survey->awaited && kv_learner_is_expected(survey->self);
-    const bool has_successor = survey->started && survey->self->id != f->files.self.node_id;
-    return f->files.took_over && survey->quorum && (has_successor || (is_awaited_by_restore && is_later));
+    const bool can_replace = repairs(f) && !survey->awaited && (survey->members == NULL || survey->self != NULL);
+    const unsigned to_join = survey->expected || survey->awaited ? (f->files.empty ? 0 : ADVICE_MOVE_DATA)
+                             : can_replace                       ? ADVICE_REPLACE
+                                                                 : ADVICE_REJOIN;
+    return to_join | (survey->quorum ? 0 : ADVICE_START_OTHERS | ADVICE_FORCE_SURVIVOR) | last_resort(f);
+}
+
+/* A learner for this member may be left over from before its restore. That is no decision against the restore. */
+static bool may_become_learner(const struct start_facts *f)
+{
+    return f->pending ? is_overtaken(f) : !f->files.alone || (f->files.marks & REPAIR_MARK_WARNED) != 0;
 }
 
 /* The data is intact, so it is set aside only if a learner was added for this member, or if it is an old copy: another
@@ -170,11 +198,15 @@ bool start_took_over_in_vain(const struct start_facts *f)
 static struct start_decision decide_outcast(const struct start_facts *f)
 {
     const struct survey *survey = &f->survey;
-    if (start_took_over_in_vain(f)) {
-        return refuse(START_FOREIGN_CLUSTER, (survey->awaited ? ADVICE_REJOIN : ADVICE_REPLACE) | ADVICE_RESTORE_FILES);
+    const bool has_successor = survey->started && survey->self->id != f->files.self.node_id && !survey->foreign &&
+                               !f->pending && !f->files.alone;
+    if (survey->quorum && (survey->awaited ? may_become_learner(f) : has_successor)) {
+        return get_new_id(f);
     }
-    const bool has_successor = survey->started && survey->self->id != f->files.self.node_id && !survey->foreign;
-    return survey->quorum && (survey->awaited || has_successor) ? get_new_id(f) : act(START_RESUME);
+    if (is_overtaken(f) || f->takeover.outcome == TAKEOVER_RIVAL || f->takeover.outcome == TAKEOVER_DISMISSED) {
+        return refuse(is_overtaken(f) ? START_OVERTAKEN : START_OTHER_RESTORE, choice_advice(f));
+    }
+    return act(START_RESUME);
 }
 
 /* --- an empty data directory -------------------------------------------------------------------------------------- */
@@ -341,11 +373,20 @@ struct start_decision start_decide(const struct start_facts *f)
     if (files->snapshot_pending) {
         return act(START_TAKE_SNAPSHOT);
     }
+    if (start_joins_restore(f)) {
+        return join_restore(f);
+    }
+    if (f->takeover.outcome == TAKEOVER_UNSURE && !f->out_of_patience) {
+        return wait_for(START_OTHER_RESTORE, 0);
+    }
+    if (f->survey.expected && files->damage >= START_WAL_END && files->damage != START_OUTCAST && !forces(f)) {
+        return wait_for(START_OTHER_RESTORE, choice_advice(f));
+    }
     if (files->failed_bootstrap && (f->surveys == 0 || is_awaited_under_other_id(f))) {
         return act(f->surveys == 0 ? START_SURVEY : START_DISCARD_BOOTSTRAP);
     }
     if (files->damage == START_INTACT) {
-        return forces(f) ? force(f) : act(START_RESUME);
+        return forces(f) ? force(f) : is_overtaken(f) ? refuse(START_OVERTAKEN, choice_advice(f)) : act(START_RESUME);
     }
     return files->damage == START_EMPTY ? decide_empty(f) : decide_damaged(f);
 }
@@ -362,7 +403,8 @@ const char *start_reason_text(enum start_reason reason)
             "no peer has sent a snapshot yet; if none does within ten seconds, the member rebuilds its "
             "database from its WAL",
         [START_NO_QUORUM] = "the other members have no quorum",
-        [START_UNCONFIRMED_LEARNER] = "a learner was added for this member, but no quorum of the cluster confirms it",
+        [START_UNCONFIRMED_LEARNER] =
+            "the cluster has a place for this member, but no quorum of the cluster confirms it",
         [START_NEEDS_NEW_ID] =
             "the member may have lost its vote or entries that it acknowledged, so it needs a new ID",
         [START_WRONG_WAL_DIR] = "the data directory has a WAL, so --wal-dir may be wrong",
@@ -380,6 +422,8 @@ const char *start_reason_text(enum start_reason reason)
         [START_REMOVED_CANNOT_FORCE] =
             "this member was removed from its cluster and cannot start a new cluster with its old ID",
         [START_FOUNDED_BEFORE] = "the cluster was bootstrapped before, and no member that knows it responds",
+        [START_OVERTAKEN] = "this member was restored, but the other members have moved on with other data",
+        [START_OTHER_RESTORE] = "another member was restored, and this member cannot join it automatically",
     };
     return texts[reason];
 }

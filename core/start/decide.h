@@ -63,8 +63,9 @@ struct start_files {
     bool snapshot_pending; /* the WAL records a received snapshot that is not installed yet */
     bool has_spare;        /* there is an older copy of the database for etcd */
     bool has_peers;        /* another member is known, from the database or else the flags or the WAL */
-    bool took_over;  /* restored as the only voter, and no other member has become one (struct snapshot_takeover) */
-    int64_t start_s; /* of its lineage; 0 = unknown, or never started */
+    bool empty;            /* it has nothing to lose */
+    bool alone;            /* it is the only voter of a restored cluster */
+    struct takeover_state takeover;
     bool apart;      /* restored or forced data, which the other members in the flags may not share */
     bool may_repair; /* the rate limit allows another repair */
 };
@@ -79,6 +80,9 @@ struct start_facts {
     /* These are reset after each wait. */
     unsigned surveys;
     struct survey survey;
+    struct takeover_verdict takeover;
+    bool pending;       /* the command ran on this host, and nothing has followed it */
+    bool place_is_free; /* with TAKEOVER_JOIN: no earlier data directory can have used the expected member's ID */
     enum start_help help;
     bool checked;       /* start_host.check_cluster has accepted the cluster */
     uint64_t joiner_id; /* this member's ID, as check_cluster found it */
@@ -139,6 +143,8 @@ enum start_reason {
     START_ALREADY_STARTED,
     START_NO_CLUSTER,
     START_FOUNDED_BEFORE,
+    START_OVERTAKEN,
+    START_OTHER_RESTORE,
     /* start_decide never returns these; an action sets them. */
     START_REMOVED_CANNOT_FORCE,
     START_BAD_FLAGS,
@@ -152,13 +158,14 @@ enum start_advice {
     ADVICE_REMOVE_DATABASE = 4, /* move the database away, so that the next start applies the whole WAL */
     ADVICE_START_OTHERS = 8,    /* start the other members */
     ADVICE_JOIN_FLAGS = 16,     /* start with --initial-cluster-state=existing and the cluster's member list */
-    ADVICE_REPLACE = 32,        /* if the others have a quorum: `member replace`, and start with the same flags */
-    ADVICE_REJOIN = 64, /* if they have one: remove any old ID, `member add`, and join with an empty directory */
-    ADVICE_FORCE_SURVIVOR = 128, /* if a majority is lost for good: --force-new-cluster on a surviving member */
-    ADVICE_FORCE_HERE = 256,     /* to keep this member's history instead: --force-new-cluster on this member */
-    ADVICE_RESTORE_FILES = 512,  /* if the others are lost too: restore this member's files as a new cluster */
-    ADVICE_RESTORE_BACKUP = 1024,
-    ADVICE_ALLOW_FOUNDING = 2048, /* to found a new, empty cluster: create the --bootstrap-file */
+    ADVICE_MOVE_DATA = 32,      /* to give up this member's data for a restore that expects it: move the data away */
+    ADVICE_REPLACE = 64,        /* if the others have a quorum: `member replace`, and start with the same flags */
+    ADVICE_REJOIN = 128, /* if they have one: remove any old ID, `member add`, and join with an empty directory */
+    ADVICE_FORCE_SURVIVOR = 256, /* if a majority is lost for good: --force-new-cluster on a surviving member */
+    ADVICE_FORCE_HERE = 512,     /* to keep this member's history instead: --force-new-cluster on this member */
+    ADVICE_RESTORE_FILES = 1024, /* if the others are lost too: restore this member's files as a new cluster */
+    ADVICE_RESTORE_BACKUP = 2048,
+    ADVICE_ALLOW_FOUNDING = 4096, /* to found a new, empty cluster: create the --bootstrap-file */
 };
 
 struct start_decision {
@@ -169,12 +176,16 @@ struct start_decision {
 
 struct start_decision start_decide(const struct start_facts *facts);
 
-/* Whether the member was restored as the only voter, but the others have a quorum on data that it must not join: the old
- * cluster's, or that of an earlier restore. */
-bool start_took_over_in_vain(const struct start_facts *facts);
+/* Whether the rules of a restore (core/takeover.h) let the member join the surveyed cluster. */
+bool start_joins_restore(const struct start_facts *facts);
 
 /* --force-new-cluster is set, and has not taken effect yet. */
 bool start_forces(const struct start_settings *settings, unsigned marks);
+
+static inline bool start_is_about_restore(enum start_reason reason)
+{
+    return reason == START_OVERTAKEN || reason == START_OTHER_RESTORE;
+}
 
 /* One sentence without a full stop. NULL if the text must come from the peers or the host. */
 const char *start_reason_text(enum start_reason reason);

@@ -2,7 +2,6 @@
 #include "base/canary.h"
 #include "base/check.h"
 #include "base/failpoint.h"
-#include "core/member/history_file.h"
 #include "core/start/start_impl.h"
 #include "kv/cluster/learners.h"
 #include "raft/ids.h"
@@ -18,7 +17,7 @@ static int create_wal(struct start *start, struct wal_metadata ids, const struct
     CHECK(start->kv == NULL && start->wal == NULL && !start->salvaged);
     /* A new member has nothing to force, and must not force anything at its next start either. */
     int error = start->settings.force_new_cluster ? start_set_marks(start, REPAIR_MARK_FORCED) : 0;
-    error = error != 0 ? error : history_file_write(config->fs, config->dir, 0);
+    error = error != 0 ? error : start_enter_takeover(start);
     error = error != 0 ? error : wal_create(config, ids, entries, count, count > 0 ? &state : NULL, &wal, &start->why);
     if (error == 0) {
         wal_abandon(wal);
@@ -101,12 +100,16 @@ int start_found(struct start *start)
 static int set_old_data_aside(struct start *start)
 {
     const struct repair_record *record;
-    if (!CANARY(OLD_ID_KEPT)) {
+    const bool for_restore = start_joins_restore(&start->facts);
+    if (for_restore) {
+        free(start->cause);
+        start->cause = mem_strdup(REPAIR_CAUSE_RESTORED);
+    } else if (!CANARY(OLD_ID_KEPT)) {
         CHECK(start->facts.survey.awaited && start->facts.survey.quorum,
               "data is set aside only for a learner that a quorum confirms");
     }
     int error = start_begin_repair(start, &record);
-    error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_LOST);
+    error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_LOST | (for_restore ? REPAIR_MARK_JOINING : 0));
     error = error != 0 ? error : start_set_backend_aside(start, record, false);
     FAILPOINT(healAfterStoreSetAside);
     error = error != 0 ? error : start_set_wal_aside(start, record);
@@ -127,6 +130,7 @@ int start_join(struct start *start)
         error = create_wal(start, (struct wal_metadata){facts->joiner_id, facts->survey.cluster_id}, NULL, 0);
     }
     start->joined = error == 0;
+    start->facts.takeover = (struct takeover_verdict){0};
     return error;
 }
 

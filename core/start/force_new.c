@@ -166,6 +166,8 @@ int start_force(struct start *start)
     error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_DIVERGED);
     error = error != 0 ? error : append_entries(start, &standing, last);
     free(standing.ids.ids);
+    error = error != 0 ? error : takeover_file_write(wal->fs, start->settings.snap_dir, &(struct takeover_file){0});
+    start->facts.takeover = (struct takeover_verdict){0};
     error = error != 0 ? error : history_file_write(wal->fs, wal->dir, start->settings.lineage_id);
     error = error != 0 ? error : start_clear_marks(start, ~(unsigned)(REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED));
     return error != 0 ? error : start_set_marks(start, REPAIR_MARK_FORCED);

@@ -39,17 +39,22 @@ static size_t ask_all(struct start *start, const struct survey_asker *asker, str
     return asked;
 }
 
-static struct survey survey_as(struct start *start, const struct survey_asker *asker)
+struct replies {
+    struct survey_reply *items;
+    size_t count;
+};
+
+static struct survey survey_as(struct start *start, const struct survey_asker *asker, struct replies *replies)
 {
-    struct survey_reply *replies = arena_alloc(&start->arena, MAX_URLS * sizeof *replies);
-    size_t count = ask_all(start, asker, replies, 0);
-    const struct survey survey = survey_combine(&start->settings, asker, replies, count, &start->arena);
+    replies->items = arena_alloc(&start->arena, MAX_URLS * sizeof *replies->items);
+    replies->count = ask_all(start, asker, replies->items, 0);
+    const struct survey survey = survey_combine(&start->settings, asker, replies->items, replies->count, &start->arena);
     if (survey.failure == NULL || start->host->find_peers == NULL) {
         return survey;
     }
     start->host->find_peers(start);
-    count = ask_all(start, asker, replies, count);
-    return survey_combine(&start->settings, asker, replies, count, &start->arena);
+    replies->count = ask_all(start, asker, replies->items, replies->count);
+    return survey_combine(&start->settings, asker, replies->items, replies->count, &start->arena);
 }
 
 void start_survey(struct start *start)
@@ -59,12 +64,19 @@ void start_survey(struct start *start)
     const bool empty = files->damage == START_EMPTY;
     /* The IDs of such data say nothing about the cluster that the member may be meant to join. */
     const bool any_cluster = files->failed_bootstrap || (files->apart && files->damage == START_OUTCAST);
-    const struct survey_asker asker = {.member_id = files->self.node_id,
-                                       .cluster_id = any_cluster ? 0 : files->self.cluster_id,
-                                       .history = files->history,
-                                       .empty = empty};
+    struct survey_asker asker = {.member_id = files->self.node_id,
+                                 .cluster_id = any_cluster ? 0 : files->self.cluster_id,
+                                 .history = files->history,
+                                 .empty = empty};
     start_collect_urls(start);
-    facts->survey = survey_as(start, &asker);
+    struct replies replies;
+    facts->survey = survey_as(start, &asker, &replies);
+    const struct survey_reply *restored = start_judge_takeover(start, replies.items, replies.count);
+    if (restored != NULL) {
+        asker.cluster_id = restored->cluster_id;
+        asker.joins = restored->status.history;
+        facts->survey = survey_combine(&start->settings, &asker, replies.items, replies.count, &start->arena);
+    }
     facts->survey.foreign |=
         facts->survey.members != NULL && ((files->marks & REPAIR_MARK_DIVERGED) != 0 ||
                                           (any_cluster && facts->survey.cluster_id != files->self.cluster_id));
@@ -74,11 +86,6 @@ void start_survey(struct start *start)
         free(start->cause);
         start->cause = mem_printf("member %" PRIx64 " has already been bootstrapped, but its data directory is empty",
                                   facts->survey.self->id);
-    } else if (files->damage == START_OUTCAST && start_took_over_in_vain(facts)) {
-        free(start->cause);
-        start->cause =
-            mem_strdup("this member was restored, but the others were started first, on other data. To continue "
-                       "with the restored data, stop them, and start this member before them");
     } else if (files->damage == START_OUTCAST && facts->survey.started) {
         free(start->cause);
         start->cause =
@@ -178,7 +185,7 @@ static int request_replacement(struct start *start, const struct survey_asker *a
                                     "new member peer URLs of its own",
                                     twin));
     }
-    struct survey survey = survey_as(start, asker);
+    struct survey survey = survey_as(start, asker, &(struct replies){0});
     for (size_t i = 0; i < survey.peer_count; i++) {
         const struct survey_peer *peer = &survey.peers[i];
         if (peer->heard && !survey.removed) {
@@ -234,5 +241,7 @@ int start_ask_replacement(struct start *start)
         return error;
     }
     files->damage = files->damage >= START_EMPTY ? START_ENTRIES_LOST : files->damage;
-    return request_replacement(start, &(struct survey_asker){old_id, survey->cluster_id, survey->history, false});
+    return request_replacement(
+        start,
+        &(struct survey_asker){.member_id = old_id, .cluster_id = survey->cluster_id, .history = survey->history});
 }

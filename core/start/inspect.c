@@ -216,11 +216,8 @@ static void describe_backend(struct start *start)
     files->has_peers = members > 1;
     const struct kv_member *own = kv_member(start->kv, files->self.node_id);
     const bool just_restored = files->has_keys && own != NULL && own->client_url_count == 0;
-    files->took_over = members > 1 && kv_voter_count(start->kv) == 1 && own != NULL && !own->learner &&
-                       kv_lineage(start->kv)->origin == KV_LINEAGE_RESTORE;
-    files->start_s = kv_lineage(start->kv)->start_s;
-    files->apart = (files->took_over || (start->settings.initial_count > 1 && (members == 1 || just_restored))) &&
-                   start->forced.last_index == 0;
+    files->apart =
+        start->settings.initial_count > 1 && (members == 1 || just_restored) && start->forced.last_index == 0;
     start_find_mixup(&start->settings, start->kv, files);
     if (files->has_wal) {
         compare_positions(start);
@@ -247,7 +244,8 @@ static void apply_marks(struct start *start)
         found(start, START_EMPTY, mem_strdup("the data directory is empty"));
     } else if (files->damage == START_INTACT && may_rejoin &&
                (removed || still_joining || files->apart ||
-                (marks & (REPAIR_MARK_REMOVED | REPAIR_MARK_CONFLICT)) != 0)) {
+                (marks &
+                 (REPAIR_MARK_REMOVED | REPAIR_MARK_CONFLICT | REPAIR_MARK_OVERTAKEN | REPAIR_MARK_RECONSIDER)) != 0)) {
         found(start, START_OUTCAST, mem_strdup(REPAIR_CAUSE_PLANNED));
     }
 }
@@ -277,9 +275,12 @@ static int describe(struct start *start)
     if (!files->has_wal && (files->backend_intact || files->etcd_backend || files->damage != START_INTACT)) {
         found(start, START_WAL_MISSING, mem_printf("no WAL found in %s", settings->wal.dir));
     }
+    int error = start_inspect_takeover(start);
+    if (error != 0) {
+        return failed(start, START_OF_DIRECTORY, error, NULL);
+    }
     apply_marks(start);
-    const int error =
-        files->damage == START_EMPTY ? 0 : history_file_read(settings->wal.fs, settings->wal.dir, &file_id);
+    error = files->damage == START_EMPTY ? 0 : history_file_read(settings->wal.fs, settings->wal.dir, &file_id);
     if (error != 0) {
         return failed(start, START_OF_WAL, error, NULL);
     }

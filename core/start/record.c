@@ -29,7 +29,7 @@ enum repair_kind start_repair_kind(const struct start *start)
 {
     const enum start_damage damage = start->facts.files.damage;
     const bool missing = damage == START_BACKEND_MISSING;
-    if (damage >= START_WAL_END || damage == START_INTACT) {
+    if (damage >= START_WAL_END || damage == START_INTACT || start_joins_restore(&start->facts)) {
         return REPAIR_REPLACE;
     }
     if (damage == START_BACKEND_DIFFERS || (missing && start_is_unfinished(start, REPAIR_HASH, NULL))) {

@@ -28,6 +28,9 @@ static void explain(struct start *start)
         start_because(start, facts->survey.failure);
     } else if (reason == START_FOUNDED_BEFORE && facts->survey.failure != NULL) {
         start_because(start, arena_printf(&start->arena, "%s (%s)", text, facts->survey.failure));
+    } else if ((reason == START_OTHER_RESTORE && facts->takeover.outcome > TAKEOVER_JOIN) ||
+               (reason == START_OVERTAKEN && facts->takeover.outcome == TAKEOVER_OVERTAKEN)) {
+        start_because(start, takeover_explain(&facts->takeover, &start->arena));
     } else if (text != NULL) {
         start_because(start, text);
     } else if (start->why == NULL) {
@@ -48,7 +51,7 @@ static void record_refusal(struct start *start)
     const bool has_damage =
         facts->files.damage == START_EMPTY ? facts->known_as_started : facts->files.damage != START_INTACT;
     if (start->settings.self_heal != SELF_HEAL_OFF && has_damage && facts->files.mixup == START_NO_MIXUP &&
-        !facts->files.etcd_backend) {
+        !facts->files.etcd_backend && !start_is_about_restore(start->decision.reason)) {
         start_record_declined(start, start_repair_kind(start), start->why);
     }
 }
@@ -80,7 +83,7 @@ static int prepare(struct start *start)
 static int check_cluster(struct start *start)
 {
     struct start_facts *facts = &start->facts;
-    const bool by_flags = facts->files.damage == START_EMPTY && facts->prepared;
+    const bool by_flags = facts->files.damage == START_EMPTY && facts->prepared && !start_joins_restore(facts);
     const enum start_entry entry = !by_flags               ? START_AS_LEARNER
                                    : start->settings.joins ? START_BY_FLAGS
                                                            : START_AS_FOUNDER;
@@ -115,6 +118,7 @@ int start_append(struct start *start, uint64_t last, struct raft_entry *entries,
         start->wal = NULL;
         return error;
     }
+    wal_set_write_time(start->wal, start->host->wall_ms(start));
     error = wal_save(start->wal, entries, count, &state);
     error = error != 0 ? error : wal_sync(start->wal);
     if (error != 0) {
@@ -186,7 +190,7 @@ static int act(struct start *start, enum start_action action)
 {
     if (action == START_SURVEY) {
         start_survey(start);
-        return 0;
+        return start_note_takeover(start);
     }
     if (action < START_CONVERT) {
         return action == START_PREPARE    ? prepare(start)
@@ -219,6 +223,7 @@ static int open_for_writing(struct start *start)
         start->subject = START_OF_WAL;
         error = wal_open_finish(start->wal, &start->contents, &start->why);
         start->wal = error == 0 ? start->wal : NULL;
+        error = error != 0 ? error : start_record_takeover(start);
     }
     if (error == 0) {
         start->subject = START_OF_BACKEND;
@@ -230,7 +235,7 @@ static int open_for_writing(struct start *start)
 static enum start_result resume(struct start *start)
 {
     const struct start_settings *settings = &start->settings;
-    unsigned done = REPAIR_MARK_JOINING | REPAIR_MARK_ASKED | REPAIR_MARK_CONFLICT;
+    unsigned done = REPAIR_MARK_JOINING | REPAIR_MARK_ASKED | REPAIR_MARK_CONFLICT | REPAIR_MARK_RECONSIDER;
     done |= settings->force_new_cluster ? 0 : REPAIR_MARK_FORCED;
     CHECK(start->wal != NULL && start->facts.files.agreement == HISTORY_ONE);
     CHECK(start->facts.files.mixup == START_NO_MIXUP &&
@@ -263,6 +268,7 @@ static void begin_run(struct start *start)
     facts->settings = &start->settings;
     facts->surveys = 0;
     facts->survey = (struct survey){0};
+    facts->takeover = (struct takeover_verdict){0};
     facts->help = START_NOT_ASKED;
     facts->checked = facts->prepared = false;
     facts->out_of_patience = now_ms - start->found_ms > PATIENCE_MS;

@@ -12,6 +12,7 @@
 
 #include "core/start/decide.h"
 #include "core/start/peer_urls.h"
+#include "raft/wal/takeover_file.h"
 #include "raft/wal/wal_salvage.h"
 
 struct start;
@@ -107,6 +108,8 @@ struct start {
     /* private */
     bool inspected, snapshot_tried, urls_read;
     int64_t found_ms;
+    unsigned survey_marks;
+    struct takeover_file undated; /* the record that a restore of 0.2.0 lacks */
     struct repair_record begun[REPAIR_KINDS];
 };
 

@@ -52,6 +52,16 @@ void start_survey(struct start *start);
 int start_download(struct start *start);
 int start_ask_replacement(struct start *start);
 
+/* takeover.c */
+int start_inspect_takeover(struct start *start);
+/* Sets facts.takeover. Returns the reply of a restored member that this one is to join, or NULL. */
+const struct survey_reply *start_judge_takeover(struct start *start, const struct survey_reply *replies, size_t count);
+int start_note_takeover(struct start *start); /* sets the marks that the last survey calls for */
+int start_record_takeover(
+    struct start *start); /* stores what the inspection could only estimate; needs a writable WAL */
+int start_enter_takeover(
+    struct start *start); /* before a new WAL: records the restore that the member joins, or none */
+
 /* force_new.c. If the member was removed, it changes start->decision to a refusal. */
 int start_force(struct start *start);
 

@@ -151,10 +151,11 @@ static const struct survey_reply *most_advanced(const struct combining *c, uint6
     return best;
 }
 
-static const struct survey_reply *reply_of(const struct combining *c, const struct kv_member *member)
+const struct survey_reply *survey_reply_of(const struct survey_reply *replies, size_t count,
+                                           const struct kv_member *member)
 {
     const struct survey_reply *found = NULL;
-    for (const struct survey_reply *reply = c->replies; reply < c->replies + c->count; reply++) {
+    for (const struct survey_reply *reply = replies; reply < replies + count; reply++) {
         for (size_t i = 0; i < member->peer_url_count; i++) {
             if (strcmp(reply->url, member->peer_urls[i]) == 0 && (found == NULL || found->failure != NULL)) {
                 found = reply;
@@ -180,7 +181,7 @@ static const char *why_silent(const struct survey_reply *reply, const struct kv_
 
 static struct survey_peer describe(const struct combining *c, const struct kv_member *member, uint64_t history)
 {
-    const struct survey_reply *reply = reply_of(c, member);
+    const struct survey_reply *reply = survey_reply_of(c->replies, c->count, member);
     const char *problem = why_silent(reply, member, history);
     if (problem != NULL) {
         return (struct survey_peer){.member = member, .kind = SURVEY_SILENT, .problem = problem};
@@ -248,7 +249,6 @@ static struct survey view_of(const struct combining *c, uint64_t history)
     const struct kv_member *self = self_in(c, best);
     struct survey view = {.cluster_id = best->cluster_id,
                           .history = history,
-                          .start_s = best->status.start_s,
                           .members = best->members,
                           .member_count = best->member_count,
                           .foreign = history != 0 && c->asker->history != 0 && history != c->asker->history,
@@ -262,13 +262,18 @@ static struct survey view_of(const struct combining *c, uint64_t history)
         }
     }
     qsort(view.peers, view.peer_count, sizeof *view.peers, by_preference);
+    bool restored = false;
     for (const struct survey_reply *reply = c->replies; reply < c->replies + c->count; reply++) {
+        const Kedgepb__History *said = reply->party.said;
+        restored |= said != NULL && said->id == history && said->standing != NULL && said->standing->source != 0;
         view.removed |= is_of(reply, history) && reply->status.removed;
         view.replaces_voter |= is_of(reply, history) && reply->status.replaces_voter;
     }
     view.quorum = quorum_answered(&view);
-    view.awaited =
-        self != NULL && self->id != c->asker->member_id && self->learner && !view.started && has_own_urls(c, self);
+    if (self != NULL && self->id != c->asker->member_id && !view.started && has_own_urls(c, self)) {
+        view.expected = takeover_place_of(self, restored) == KEDGEPB__STANDING__PLACE__EXPECTED;
+        view.awaited = self->learner && !view.expected;
+    }
     return view;
 }
 
@@ -301,7 +306,7 @@ struct survey survey_combine(const struct start_settings *settings, const struct
     const bool listed_elsewhere = drop_other_clusters(&c);
     struct survey best = {0};
     for (const struct survey_reply *reply = c.replies; reply < c.replies + count; reply++) {
-        if (reply->failure == NULL) {
+        if (reply->failure == NULL && (asker->joins == 0 || reply->status.history == asker->joins)) {
             const struct survey view = view_of(&c, reply->status.history);
             best = best.members == NULL || weight(&c, &view) > weight(&c, &best) ? view : best;
         }

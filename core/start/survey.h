@@ -20,12 +20,14 @@ struct survey_reply {
     const char *status_failure; /* why the status request failed, or NULL */
     bool has_status;            /* false for etcd, and for a kedge release without repairs */
     struct core_repair_status status;
+    struct takeover_party party; /* the description that came with the status; `said` may be NULL */
 };
 
 /* The identity of the starting member, as far as its files show it. 0 = unknown. */
 struct survey_asker {
     uint64_t member_id, cluster_id, history;
-    bool empty; /* it has no data */
+    bool empty;     /* it has no data */
+    uint64_t joins; /* the history of a restore that it has decided to join */
 };
 
 enum survey_peer_kind {
@@ -50,7 +52,6 @@ struct survey {
 
     /* The cluster, as the most advanced member of one history describes it. */
     uint64_t cluster_id, history;
-    int64_t start_s; /* of its lineage; 0 = unknown */
     const struct kv_member *members;
     size_t member_count;
     bool foreign; /* that history is not the asker's; with a failure: a cluster with another ID lists its peer URLs */
@@ -59,7 +60,9 @@ struct survey {
 
     const struct kv_member *self; /* the member with the asker's ID, or else with one of its peer URLs; may be NULL */
     bool started;                 /* self has published its client URLs, according to any reply */
-    bool awaited; /* self is a learner with another ID and exactly the asker's peer URLs, and it has never started */
+    /* With either, self has another ID and exactly the asker's peer URLs, and has never started. */
+    bool awaited;        /* it is a learner that an operator or a repair has added */
+    bool expected;       /* a restore holds its place */
     bool replaces_voter; /* a peer says that the asker is a learner that replaces a voter */
     bool removed;        /* a peer says that the asker's ID was removed */
 
@@ -78,6 +81,10 @@ struct survey survey_combine(const struct start_settings *settings, const struct
 /* The member with this ID, or else one that has any of these peer URLs; NULL if there is none. */
 const struct kv_member *survey_find(const struct kv_member *members, size_t count, uint64_t id,
                                     const struct url_list *peer_urls);
+
+/* The reply from one of the member's peer URLs, preferably a successful one; NULL if none was asked. */
+const struct survey_reply *survey_reply_of(const struct survey_reply *replies, size_t count,
+                                           const struct kv_member *member);
 
 bool survey_has_helper(const struct survey *survey);
 

@@ -6,7 +6,6 @@
 #include "raft/peer/peer_impl.h"
 #include <inttypes.h>
 
-#define DESCRIPTION "X-Kedge-Conflict"
 #define DESCRIPTION_LOWER "x-kedge-conflict"
 
 /* These paths stay open despite a conflict. A member with a missing or suspect database learns its peers from them. */
@@ -31,21 +30,34 @@ static const char *describe(const struct peer_transport *t, struct arena *arena)
     return text;
 }
 
-static void report(const struct peer_transport *t, struct bytes text)
+void peer_describe(const struct peer_transport *t, struct http1_request *request)
 {
-    uint8_t description[PEER_DESCRIPTION_BYTES];
-    size_t len = text.len / 2;
-    if (t->config.events->conflict == NULL || len == 0 || len > sizeof description || text.len % 2 != 0) {
-        return;
+    const char *description = describe(t, &request->arena);
+    if (description != NULL) {
+        http1_set(request, PEER_DESCRIPTION_HEADER, description);
     }
+}
+
+struct bytes peer_description(struct bytes text, uint8_t out[PEER_DESCRIPTION_BYTES])
+{
+    const size_t len = text.len % 2 == 0 && text.len / 2 <= PEER_DESCRIPTION_BYTES ? text.len / 2 : 0;
     for (size_t i = 0; i < len; i++) {
         uint64_t byte;
         if (!peer_hexadecimal(bytes_of(text.data + 2 * i, 2), &byte)) {
-            return;
+            return bytes_of(out, 0);
         }
-        description[i] = (uint8_t)byte;
+        out[i] = (uint8_t)byte;
     }
-    t->config.events->conflict(t->config.owner, bytes_of(description, len));
+    return bytes_of(out, len);
+}
+
+static void report(const struct peer_transport *t, struct bytes text)
+{
+    uint8_t space[PEER_DESCRIPTION_BYTES];
+    const struct bytes description = peer_description(text, space);
+    if (t->config.events->conflict != NULL && description.len > 0) {
+        t->config.events->conflict(t->config.owner, description);
+    }
 }
 
 /* --- the receiver ------------------------------------------------------------------------------------------------- */
@@ -62,9 +74,14 @@ static struct peer_identity identity_of(const struct http1_request *request)
                                   .fingerprint = id_header(request, "x-kedge-fingerprint")};
 }
 
-/* A different cluster ID is not a conflict: peer_admit refuses that sender, as etcd does. */
+/* A different cluster ID is not a conflict: peer_admit refuses that sender, as etcd does. The exception is a restored
+ * member that calls an old one. It may not know the old cluster's ID, and the old member may have no identity. */
 bool fence_conflicts(const struct peer_transport *t, const struct http1_request *request)
 {
+    if (id_header(request, "x-kedge-expected") != 0 && id_header(request, "x-raft-to") != t->config.member_id &&
+        identity_of(request).history != t->identity.history) {
+        return true;
+    }
     return peer_identities_conflict(t->identity, identity_of(request)) &&
            id_header(request, "x-etcd-cluster-id") == t->config.cluster_id;
 }
@@ -83,7 +100,7 @@ static void refuse(struct peer_transport *t, struct http1_request *request)
 {
     uint64_t own = t->identity.fingerprint, remote = identity_of(request).fingerprint;
     bool other_data = own != 0 && remote != 0 && own != remote;
-    if (other_data && peer_may_log_refusal(t)) {
+    if (other_data && (t->identity.history == 0 || identity_of(request).history == 0) && peer_may_log_refusal(t)) {
         log_error("refused a member that was restored from different data",
                   log_hex("local-member-id", t->config.member_id), log_hex("local-fingerprint", own),
                   log_bytes("remote-peer-id", http1_header(request, "x-server-from")),
@@ -92,10 +109,7 @@ static void refuse(struct peer_transport *t, struct http1_request *request)
                                     "with the command that the first restore printed"));
     }
     report(t, http1_header(request, DESCRIPTION_LOWER));
-    const char *description = describe(t, &request->arena);
-    if (description != NULL) {
-        http1_set(request, DESCRIPTION, description);
-    }
+    peer_describe(t, request);
     http1_error(request, 412,
                 other_data ? "cluster ID mismatch: the members were restored from different data"
                            : "cluster ID mismatch: the members have different histories");
@@ -111,7 +125,9 @@ bool fence_refuse(struct peer_transport *t, struct http1_request *request)
     }
     http1_set(request, "X-Etcd-Cluster-Id", t->cluster_hex);
     /* A removal ends a conflict: it is how `member replace` and --force-new-cluster stop the other side. */
-    if (t->config.events->was_removed(t->config.owner, id_header(request, "x-server-from"))) {
+    if (t->config.events->stops_other_history != NULL &&
+        t->config.events->stops_other_history(t->config.owner, id_header(request, "x-server-from"))) {
+        peer_describe(t, request);
         http1_error(request, 410, "removed member");
     } else {
         refuse(t, request);
@@ -121,12 +137,17 @@ bool fence_refuse(struct peer_transport *t, struct http1_request *request)
 
 /* --- the sender --------------------------------------------------------------------------------------------------- */
 
-void fence_describe(const struct peer_transport *t, struct buffer *headers)
+void fence_describe(const struct peer *peer, struct buffer *headers)
 {
+    const struct peer_transport *t = peer->transport;
     struct arena arena = {0};
-    const char *description = describe(t, &arena);
+    const bool expected = t->config.events->expects != NULL && t->config.events->expects(t->config.owner, peer->id);
+    const char *description = expected || peer->conflicts ? describe(t, &arena) : NULL;
+    if (expected) {
+        buffer_printf(headers, "X-Kedge-Expected: 1\r\n");
+    }
     if (description != NULL) {
-        buffer_printf(headers, DESCRIPTION ": %s\r\n", description);
+        buffer_printf(headers, PEER_DESCRIPTION_HEADER ": %s\r\n", description);
     }
     arena_free(&arena);
 }
@@ -139,4 +160,13 @@ bool fence_refused(const struct peer_transport *t, struct http1_client *client)
     }
     report(t, description);
     return true;
+}
+
+/* A restored member of 0.2.0 responds with 410 to every earlier member, and without a description. */
+bool fence_removed(const struct peer_transport *t, struct http1_client *client)
+{
+    uint64_t history;
+    const bool has_history = peer_hexadecimal(http1_client_header(client, "x-kedge-history"), &history);
+    return client->status == 410 && (!has_history || t->identity.history == 0 || history == t->identity.history ||
+                                     http1_client_header(client, DESCRIPTION_LOWER).len > 0);
 }

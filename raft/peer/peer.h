@@ -30,10 +30,11 @@ struct peer_transport;
 struct peer_snapshot;
 
 #define PEER_STOPPING_PATH "/kedge/stopping"
-#define PEER_DESCRIPTION_BYTES 3000
+#define PEER_DESCRIPTION_HEADER "X-Kedge-Conflict"
+#define PEER_DESCRIPTION_BYTES 3500
 
 /* --- callbacks to the transport's owner ------------------------------------------------------------------------------
- * Each receives `owner`. Only `gone`, `connected`, `stopping`, `describe` and `conflict` may be NULL. */
+ * Each receives `owner`. Only `gone`, `connected`, `stopping` and the four about histories may be NULL. */
 struct peer_events {
     /* A message for this member has arrived from a member that was not removed. It is valid until the callback returns
      * (Raft takes its own references). A RAFT_MSG_SNAPSHOT goes to the snapshot callbacks instead. */
@@ -57,6 +58,10 @@ struct peer_events {
     void (*describe)(void *owner, struct buffer *out);
     /* A peer's identity conflicts with this member's; `description` is the peer's. Repeats while the conflict lasts. */
     void (*conflict)(void *owner, struct bytes description);
+    /* Returns true if this member of another history is to be told that it was removed. */
+    bool (*stops_other_history)(void *owner, uint64_t id);
+    /* Returns true if a restore holds this place. Any other member that responds at its URL is then in conflict. */
+    bool (*expects)(void *owner, uint64_t id);
 
     /* Receiving a snapshot (POST /raft/snapshot). begin: the MsgSnap has arrived; return 0, or an error to refuse it
      * with status 500. data: the next bytes, valid only during the call; return false to pause until
@@ -227,5 +232,10 @@ bool peer_take(void *owner, struct http1_request *request);
 /* Serves /raft, /raft/snapshot, /raft/stream/KIND/ID and PEER_STOPPING_PATH. Returns false for any other path. owner is
  * the transport. */
 bool peer_handle(void *owner, struct http1_request *request);
+
+/* Adds the description of this member's history to the response, as PEER_DESCRIPTION_HEADER. */
+void peer_describe(const struct peer_transport *t, struct http1_request *request);
+/* Decodes that header's value into `out`. The result is empty if the value is invalid. */
+struct bytes peer_description(struct bytes text, uint8_t out[PEER_DESCRIPTION_BYTES]);
 
 #endif

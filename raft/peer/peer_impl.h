@@ -107,6 +107,7 @@ struct stream_in {
     uint64_t tried_ms, redial_ms;
     bool heard_from; /* the member has responded, or has opened a stream, at least once */
     bool closed, refused, established;
+    bool removed;     /* the refusal says that this member was removed */
     bool unanswered;  /* the last dial that ended got no HTTP response */
     char answer[256]; /* the body of a response that refuses the stream */
     size_t answer_len;
@@ -232,7 +233,8 @@ void peer_failure_of_refusal(struct peer_failure *out, int status, const char *b
 /* fence.c */
 bool fence_conflicts(const struct peer_transport *t, const struct http1_request *request);
 bool fence_refuse(struct peer_transport *t, struct http1_request *request); /* true: it has responded with a refusal */
-void fence_describe(const struct peer_transport *t, struct buffer *headers);
+void fence_describe(const struct peer *peer, struct buffer *headers);       /* if the peer is, or may be, in conflict */
+bool fence_removed(const struct peer_transport *t, struct http1_client *client); /* the response stops this member */
 /* True if the response refuses this member because the identities conflict. Also reports the conflict. */
 bool fence_refused(const struct peer_transport *t, struct http1_client *client);
 

@@ -41,7 +41,7 @@ static void log_other_id(struct peer_transport *t, uint64_t from, uint64_t to)
     if (peer_may_log_refusal(t)) {
         log_warn("a peer expects another member ID at this peer URL", log_hex("local-member-id", t->config.member_id),
                  log_hex("remote-peer-id", from), log_hex("expected-member-id", to),
-                 log_str("advice", "after a restore or `kedgectl member replace`, restart this member, and it joins; "
+                 log_str("advice", "after `kedgectl member replace`, restart this member, and it joins; "
                                    "otherwise check the peer URLs in `kedgectl member list`"));
     }
 }

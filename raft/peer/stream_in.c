@@ -68,6 +68,7 @@ static void on_head(struct http1_client *client)
     in->unanswered = false;
     stream_in_heard_from(in);
     in->refused = client->status != 200;
+    in->removed = fence_removed(in->peer->transport, client);
     in->peer->conflicts = fence_refused(in->peer->transport, client);
     if (!in->refused && !peer_has_streams(http1_client_header(client, "x-server-version"))) {
         in->refused = true;
@@ -164,7 +165,7 @@ static void on_done(struct http1_client *client, const char *failure)
     if (!in->heard_from && in->redial_ms < PEER_REDIAL_NEW_MS) { /* a new member may not be running yet */
         in->redial_ms *= 2;
     }
-    if (in->refused && client->status == 410) {
+    if (in->refused && in->removed) {
         config->events->removed(config->owner);
     }
 }
@@ -179,9 +180,7 @@ static void dial(struct stream_in *in)
     struct buffer headers = {0};
     buffer_append(&headers, t->headers.data, t->headers.len);
     buffer_printf(&headers, "X-Raft-To: %s\r\n", peer->hex);
-    if (peer->conflicts) {
-        fence_describe(t, &headers);
-    }
+    fence_describe(peer, &headers);
     snprintf(target, sizeof target, "/raft/stream/%s/%" PRIx64, in->kind == STREAM_MSGAPP ? "msgapp" : "message",
              t->config.member_id);
     in->tried_ms = loop_now_ms(t->config.loop);

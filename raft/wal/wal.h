@@ -40,6 +40,9 @@ struct wal_metadata {
 /* Sets *exists if the directory exists and has a file that is named like a WAL segment. Returns 0 or ERR_IO. */
 int wal_exists(const struct wal_fs *fs, const char *dir, bool *exists, char **reason);
 
+/* Durably creates the directory, unless it exists. Returns 0, ERR_DISK_FULL or ERR_IO. */
+int wal_make_directory(const struct wal_config *config);
+
 /* Atomically and durably creates a WAL. It holds the metadata, an empty snapshot record, and for a new cluster the
  * entries that add its members and the hard state that commits them. A joining member passes count 0 and state NULL.
  * The directory is created if necessary, and other files in it are left alone.
@@ -121,6 +124,13 @@ uint64_t wal_first_index(struct wal *w);
  * stay in memory until wal_sync or wal_flush, and the entry data must live until then. Returns 0, ERR_DISK_FULL
  * (nothing was added) or ERR_IO. */
 int wal_save(struct wal *w, const struct raft_entry *entries, size_t count, const struct raft_hard_state *state);
+
+/* The write time says when this member last added a client's write to its log, in milliseconds since 1970 by its own
+ * clock (core/takeover.h). Set it before each save or checkpoint, which then records it. 0 = unknown. */
+void wal_set_write_time(struct wal *w, int64_t wall_ms);
+int64_t wal_write_time(const struct wal *w);
+/* When the last segment was modified, which bounds an unknown write time; 0 = unknown. */
+int64_t wal_modified_ms(const struct wal_config *config);
 
 /* Writes and syncs everything that was saved, then starts a new segment if this one is full. Returns 0 or ERR_IO.
  * wal_save has already allocated the space, so running out of space here is ERR_IO too. */

@@ -52,6 +52,12 @@ static int create(struct wal *w, const struct raft_entry *entries, size_t count,
     return error == 0 ? 0 : wal_fail(reason, wal_error(error), "write a new WAL to %s: %s", w->dir, strerror(-error));
 }
 
+int wal_make_directory(const struct wal_config *config)
+{
+    const int error = wal_make_dir(config->fs, config->dir);
+    return error == 0 ? 0 : wal_error(error) == ERR_DISK_FULL ? ERR_DISK_FULL : ERR_IO;
+}
+
 int wal_create(const struct wal_config *config, struct wal_metadata metadata, const struct raft_entry *entries,
                size_t count, const struct raft_hard_state *state, struct wal **out, char **reason)
 {

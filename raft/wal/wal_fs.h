@@ -69,6 +69,8 @@ struct wal_fs {
     int (*lock)(struct wal_file *file);
     /* True if `path` no longer leads to the file. Optional: NULL where only the member can change its files. */
     bool (*is_missing)(struct wal_file *file, const char *path);
+    /* When the file was last modified, in milliseconds since 1970; 0 = unknown. Optional. */
+    int64_t (*modified_ms)(const struct wal_fs *fs, const char *path);
 };
 
 /* The real one. Never freed. */

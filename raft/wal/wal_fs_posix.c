@@ -256,6 +256,13 @@ static bool posix_is_missing(struct wal_file *file, const char *path)
     return dir_lacks(((struct posix_file *)file)->fd, path);
 }
 
+static int64_t posix_modified_ms(const struct wal_fs *fs, const char *path)
+{
+    struct stat status;
+    (void)fs;
+    return stat(path, &status) == 0 ? status.st_mtim.tv_sec * 1000 + status.st_mtim.tv_nsec / 1000000 : 0;
+}
+
 const struct wal_fs *wal_fs_posix(void)
 {
     static const struct wal_fs fs = {
@@ -276,6 +283,7 @@ const struct wal_fs *wal_fs_posix(void)
         .sync = posix_sync,
         .lock = posix_lock,
         .is_missing = posix_is_missing,
+        .modified_ms = posix_modified_ms,
     };
     return &fs;
 }

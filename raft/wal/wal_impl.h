@@ -96,6 +96,15 @@ bool wal_marker_decode(struct bytes in, uint64_t sequence, uint64_t offset, stru
 /* Finds the first marker at or after `from`, a multiple of 8. Returns 1, 0 if there is none, or a negative errno. */
 int wal_marker_find(const struct wal *w, struct wal_name segment, uint64_t from, struct wal_marker *out);
 
+/* --- wal_write_time.c --------------------------------------------------------------------------------------------- */
+
+enum { WAL_STATE_FRAME_MAX = 72 };
+
+/* Encodes the frame of a hard state record, and returns its length. write_ms: 0 = leave the time out. */
+size_t wal_write_time_frame(uint8_t out[WAL_STATE_FRAME_MAX], int64_t write_ms, uint32_t crc, struct bytes state);
+/* Call for each record that is read, in order. Sets w->write_ms. */
+void wal_write_time_read(struct wal *w, const struct wal_record *record, struct bytes frame);
+
 /* --- wal_catalog.c: the position and term of each entry ----------------------------------------------------------- */
 
 /* A position at which reading can start. The entries between two marks, a "stretch", have consecutive indexes. */
@@ -157,6 +166,8 @@ struct wal {
     struct wal_metadata ids;
     struct raft_hard_state state;
     bool state_waits;          /* `state` has changed, and has no record yet */
+    int64_t write_ms;          /* see wal_set_write_time; 0 = unknown */
+    bool write_time_waits;     /* the next save must record it */
     uint64_t last_index;       /* of the last entry or snapshot record */
     struct raft_position base; /* the checkpoint that the log was opened at */
     struct raft_position end;  /* the last valid entry, or the snapshot that replaced it */

@@ -276,6 +276,7 @@ static int take_record(struct opening *o, const struct wal_record *record, uint6
 {
     struct wal_marker marker;
     o->contents->record_count++;
+    wal_write_time_read(o->w, record, o->scan.frame);
     o->head_crc = offset == 0 ? record->crc : o->head_crc;
     o->w->ended_with_marker =
         record->type == WAL_RECORD_CRC && wal_marker_decode(o->scan.frame, o->names[o->at].sequence, offset, &marker);

@@ -71,6 +71,13 @@ static int write_segment(struct wal *old, struct wal *fresh, const struct wal_re
     wal_add_state(fresh);
     wal_add_marker(fresh);
     int error = keeps_entries ? wal_replay(old, at.index + 1, copy_entry, &c, reason) : 0;
+    /* A database that is ahead of the log may have later writes. */
+    fresh->write_ms = at.index <= old->end.index && !rebase->drop_entries ? old->write_ms : 0;
+    if (fresh->write_ms != 0 && fresh->state.term != 0) {
+        fresh->state_waits = true;
+        wal_add_state(fresh);
+        wal_add_marker(fresh);
+    }
     error = error != 0 ? error : write_out(&c);
     if (error != 0) {
         return c.write_failed ? error : ERR_CORRUPT_DATA; /* unreadable entries count as corruption */

@@ -194,6 +194,7 @@ static int take_marker(struct salvaging *s, const struct wal_marker *marker)
 {
     struct wal *w = s->w;
     w->state = marker->state;
+    w->write_ms = 0; /* the gap may hide a later one */
     s->state_known = true;
     /* Two logs that end with the same index and term are equal, so in that case the corruption hid no entry. */
     if (marker->last.index != w->end.index || marker->last.term != w->end.term) {
@@ -209,6 +210,7 @@ static int take_record(struct salvaging *s, const struct wal_record *record, con
     struct wal_metadata ids;
     struct wal_marker marker;
     struct raft_hard_state state;
+    wal_write_time_read(s->w, record, s->scan.frame);
     switch (record->type) {
     case WAL_RECORD_METADATA:
         return s->records != 1 || wal_decode_metadata(record->data, &ids) != 0 ? ERR_MALFORMED : take_metadata(s, ids);
@@ -369,6 +371,7 @@ static void summarize(struct salvaging *s)
     out->metadata = w->ids;
     out->end_intact = s->chained && s->state_known;
     out->hard_state = w->state;
+    out->write_ms = out->end_intact ? w->write_ms : 0;
     out->first_index = w->base.index + 1;
     out->last_index = w->end.index;
 }

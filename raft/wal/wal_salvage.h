@@ -22,6 +22,7 @@ struct wal_salvage {
     /* The newest readable checkpoint that the commit index covers; index 0 if there is none. It may be below the run. */
     struct raft_position snapshot;
 
+    int64_t write_ms;               /* as wal_write_time */
     bool has_first_term_checkpoint; /* a restore writes such a checkpoint, whose data no entry holds */
 
     struct wal *log; /* private */

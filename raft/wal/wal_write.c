@@ -110,9 +110,12 @@ void wal_add_marker(struct wal *w)
 
 void wal_add_state(struct wal *w)
 {
-    uint8_t state[RAFT_HARD_STATE_MAX];
+    uint8_t state[RAFT_HARD_STATE_MAX], frame[WAL_STATE_FRAME_MAX];
     if (w->state_waits) {
-        wal_add_record(w, WAL_RECORD_STATE, bytes_of(state, raft_hard_state_encode(state, w->state)));
+        const struct bytes data = bytes_of(state, raft_hard_state_encode(state, w->state));
+        w->crc = crc32c(w->crc, data.data, data.len);
+        const size_t len = wal_write_time_frame(frame, w->write_ms, w->crc, data);
+        memcpy(stage(w, len), frame, len);
         w->state_waits = false;
     }
 }
@@ -216,10 +219,14 @@ static int begin_save(struct wal *w, uint64_t bytes)
     int error = make_room(w, WAL_MARKER_MAX + bytes);
     if (error != 0) {
         wal_update_space(w);
-    } else if (w->marker_due) {
+        return error;
+    }
+    if (w->marker_due) {
         wal_add_marker(w);
     }
-    return error;
+    w->state_waits |= w->write_time_waits && w->state.term != 0;
+    w->write_time_waits = false;
+    return 0;
 }
 
 /* --- saving ------------------------------------------------------------------------------------------------------- */

@@ -11,9 +11,9 @@
 #include "grpc/service/services.h"
 #include "server/cluster/snapshot_receive.h"
 #include "server/cluster/snapshot_send.h"
+#include "server/repair/restart.h"
 #include "server/security/certificates.h"
 #include "server/startup/advice.h"
-#include "server/startup/host.h"
 #include <stdlib.h>
 
 #define MIN_CLUSTER_VERSION "3.0.0"
@@ -285,17 +285,54 @@ static void log_conflict(const struct member *member, const Kedgepb__History *ot
                                 "history; until then, do not remove or restore any member's data"));
 }
 
+static void react(struct member *member, const Kedgepb__History *other, struct arena *arena)
+{
+    const struct core_conflict conflict = core_history_conflict(member->core, other, arena);
+    const struct takeover_verdict *verdict = &conflict.verdict;
+    const struct log_field peer = log_hex("remote-peer-id", other->member_id);
+    if (repair_note_conflict(member->repairs, conflict.flags, member->config->self_heal != SELF_HEAL_OFF) &&
+        repair_restart_allowed(REPAIR_REPLACE)) {
+        if (verdict->outcome == TAKEOVER_OVERTAKEN) {
+            log_error("the restore will not take effect", peer, log_str("error", takeover_explain(verdict, arena)));
+        } else {
+            log_info("restarting the member to decide whether it joins another member's cluster", peer);
+        }
+        repair_restart_exec();
+    } else if ((conflict.flags & CORE_CONFLICT_NEW) == 0) {
+        return;
+    } else if (verdict->outcome == TAKEOVER_DECLINE) {
+        log_error("not joining a restored cluster", peer, log_str("error", takeover_explain(verdict, arena)),
+                  log_str("advice", "run `kedgectl status`, which prints the commands to keep either side"));
+    } else if (!other->has_leader && takeover_place(core_history_describe(member->core, arena), other) ==
+                                         KEDGEPB__STANDING__PLACE__EXPECTED) {
+        log_info("a member still runs on its data from before the restore", peer);
+    } else {
+        log_conflict(member, other, arena);
+    }
+}
+
 static void conflict(void *owner, struct bytes description)
 {
     const struct peers *peers = owner;
     struct arena arena = {0};
     const Kedgepb__History *other =
         (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, description, &arena, NULL);
-    if (other != NULL && core_history_conflict(peers->member->core, other)) {
-        log_conflict(peers->member, other, &arena);
-        host_note_outcast(peers->member, REPAIR_MARK_CONFLICT);
+    if (other != NULL) {
+        react(peers->member, other, &arena);
     }
     arena_free(&arena);
+}
+
+static bool stops_other_history(void *owner, uint64_t id)
+{
+    const struct peers *peers = owner;
+    return core_stops_other_history(peers->member->core, id);
+}
+
+static bool expects(void *owner, uint64_t id)
+{
+    const struct peers *peers = owner;
+    return core_expects(peers->member->core, id);
 }
 
 /* --- shortening the first election timeout after startup ---------------------------------------------------------- */
@@ -343,6 +380,8 @@ static const struct peer_events events = {
     .was_removed = was_removed,
     .describe = describe,
     .conflict = conflict,
+    .stops_other_history = stops_other_history,
+    .expects = expects,
     .snapshot_begin = snapshot_receive_begin,
     .snapshot_data = snapshot_receive_data,
     .snapshot_finish = snapshot_receive_finish,

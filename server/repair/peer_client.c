@@ -3,8 +3,11 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "base/os/clock.h"
+#include "base/pb/pb.h"
 #include "base/version.h"
 #include "kv/cluster/members_json.h"
+#include "raft/peer/peer.h"
 #include "server/repair/peer_download.h"
 #include "server/repair/peer_protocol.h"
 
@@ -49,11 +52,17 @@ static const char *read_members(const struct question *question, struct arena *a
     return reply->cluster_id == 0 ? "the response has no cluster ID" : NULL;
 }
 
-static void read_status(const struct question *question, struct arena *arena, struct survey_reply *reply)
+static void read_status(const struct question *question, int64_t asked_ms, struct arena *arena,
+                        struct survey_reply *reply)
 {
     reply->has_status = question->status == 200;
     reply->status_failure = reply->has_status || question->status == 404 ? NULL : refusal(question, arena);
     if (reply->has_status) {
+        const struct bytes description = peer_description(question_header(question, PEER_DESCRIPTION_HEADER),
+                                                          arena_alloc(arena, PEER_DESCRIPTION_BYTES));
+        reply->party = (struct takeover_party){
+            (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, description, arena, NULL), asked_ms,
+            clock_wall_ns() / 1000000 + 1};
         reply->status = (struct core_repair_status){
             .member_id = question_number(question, REPAIR_MEMBER_HEADER),
             .applied = question_number(question, REPAIR_APPLIED_HEADER),
@@ -62,17 +71,11 @@ static void read_status(const struct question *question, struct arena *arena, st
             .last = {question_number(question, REPAIR_LAST_INDEX_HEADER),
                      question_number(question, REPAIR_LAST_TERM_HEADER)},
             .revision = (int64_t)(question_number(question, REPAIR_REVISION_HEADER) & INT64_MAX),
-            .start_s = (int64_t)(question_number(question, REPAIR_START_HEADER) & INT64_MAX),
             .serves = question_number(question, REPAIR_SERVES_HEADER) != 0,
             .heard = question_number(question, REPAIR_HEARD_HEADER) != 0,
             .removed = question_number(question, REPAIR_REMOVED_HEADER) != 0,
             .replaces_voter = question_number(question, REPAIR_REPLACES_VOTER_HEADER) != 0};
     }
-}
-
-static bool wants_status(const struct survey_asker *asker, const struct survey_reply *reply)
-{
-    return reply->failure == NULL && (asker->cluster_id == 0 || asker->cluster_id == reply->cluster_id);
 }
 
 static void ask_once(const struct config *config, struct arena *arena, const struct survey_asker *asker,
@@ -95,16 +98,17 @@ static void ask_once(const struct config *config, struct arena *arena, const str
                      log_str("address", arena_printf(arena, "%s/members", reply->url)),
                      log_str("error", reply->failure));
         }
-        if (wants_status(asker, reply)) {
+        if (reply->failure == NULL) {
             questions[asked++] = (struct question){.url = reply->url,
                                                    .path = REPAIR_STATUS_PATH,
                                                    .headers = headers(arena, reply->cluster_id, asker->member_id, 0)};
         }
     }
+    const int64_t asked_ms = clock_wall_ns() / 1000000 - 1; /* both sides round their times */
     ask_peers(config, arena, questions, asked, timeout_ms, NULL);
     for (size_t i = 0; i < count; i++) {
-        if (wants_status(asker, &replies[i])) {
-            read_status(questions++, arena, &replies[i]);
+        if (replies[i].failure == NULL) {
+            read_status(questions++, asked_ms, arena, &replies[i]);
         }
     }
 }

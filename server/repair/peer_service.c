@@ -61,6 +61,7 @@ static void status(struct peer_service *self, struct http1_request *request, uin
     set_number(request, REPAIR_HEARD_HEADER, own.heard);
     set_number(request, REPAIR_REMOVED_HEADER, own.removed);
     set_number(request, REPAIR_REPLACES_VOTER_HEADER, own.replaces_voter);
+    peer_describe(transport_of(self), request);
     http1_respond_text(request, 200, NULL, core_restart_state(self->member->core));
 }
 

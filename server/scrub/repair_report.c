@@ -26,11 +26,6 @@ static uint64_t damaged_bytes(const char *parent)
     return bytes;
 }
 
-static bool is_planned(const struct repair_record *record)
-{
-    return record->kind == REPAIR_REPLACE && strcmp(record->cause, REPAIR_CAUSE_PLANNED) == 0;
-}
-
 static void summarize(const struct repair_log *log, struct repair_summary *out)
 {
     struct repair_history history;
@@ -41,7 +36,7 @@ static void summarize(const struct repair_log *log, struct repair_summary *out)
     for (size_t i = 0; i < history.count; i++) {
         out->last = history.records[i];
         out->counts[out->last.kind][out->last.state]++;
-        out->last_unplanned_ms = is_planned(&out->last) ? out->last_unplanned_ms : out->last.time_ms;
+        out->last_unplanned_ms = repair_is_planned(&out->last) ? out->last_unplanned_ms : out->last.time_ms;
     }
     repair_history_free(&history);
 }
@@ -101,7 +96,7 @@ Kedgepb__Repair *repair_report_last(const struct repair_report *report, uint64_t
     repair->time = last->time_ms / 1000;
     repair->kind = arena_printf(arena, "%s", repair_kind_name(last->kind));
     repair->state = arena_printf(arena, "%s", repair_state_name(last->state));
-    repair->planned = is_planned(last);
+    repair->planned = repair_is_planned(last);
     repair->cause = arena_printf(arena, "%s", last->cause);
     if (*last->dir != '\0') {
         bool in_wal_dir = last->kind == REPAIR_WAL && report->log.wal_dir != NULL;

@@ -35,8 +35,8 @@ static const char *in_place_command(struct arena *arena, const struct config *c,
                                     const char *source_flag)
 {
     const bool of_backups = file == c->backup_dir || (file == NULL && *c->backup_dir != '\0');
-    return arena_printf(arena, "kedgeutl restore --config-file=%s%s%s%s%s", shell_quote(arena, c->config_file),
-                        of_backups ? "" : " ",
+    return arena_printf(arena, "kedgeutl restore --require-majority --config-file=%s%s%s%s%s",
+                        shell_quote(arena, c->config_file), of_backups ? "" : " ",
                         of_backups     ? ""
                         : file == NULL ? "BACKUP"
                                        : shell_quote(arena, file),

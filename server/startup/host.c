@@ -53,7 +53,7 @@ static struct member *member_of(struct start *start)
 
 /* --- the settings ------------------------------------------------------------------------------------------------- */
 
-static void take_initial_cluster(struct config *config, struct start_settings *settings)
+void host_take_initial_cluster(struct config *config, struct start_settings *settings)
 {
     struct start_member *initial = arena_alloc(&config->arena, (config->initial_member_count + 1) * sizeof *initial);
     for (size_t i = 0; i < config->initial_member_count; i++) {
@@ -78,7 +78,7 @@ struct start_settings host_settings(struct member *member)
                                       .wal = member_wal_settings(member),
                                       .snap_dir = member->snap_dir,
                                       .has_unused_wal = data_dir_unused_wal(member) != NULL};
-    take_initial_cluster(config, &settings);
+    host_take_initial_cluster(config, &settings);
     return settings;
 }
 
@@ -86,7 +86,7 @@ static const char *prepare(struct start *start)
 {
     struct config *config = member_of(start)->config;
     const char *error = bootstrap_prepare(config);
-    take_initial_cluster(config, &start->settings);
+    host_take_initial_cluster(config, &start->settings);
     return error;
 }
 
@@ -278,7 +278,11 @@ static void report(struct start *start, const struct repair_record *record)
     const bool beside_wal = record->kind == REPAIR_WAL && member->repairs->wal_dir != NULL;
     const char *dir = arena_printf(&member->arena, "%s/damaged/%s",
                                    beside_wal ? member->repairs->wal_dir : member->repairs->data_dir, record->dir);
-    if (record->state == REPAIR_BEGUN) {
+    if (strcmp(record->cause, REPAIR_CAUSE_RESTORED) == 0) {
+        log_info(record->state == REPAIR_BEGUN ? "the cluster was restored; setting this member's old data aside"
+                                               : "set this member's old data aside",
+                 log_str("path", dir));
+    } else if (record->state == REPAIR_BEGUN) {
         log_warn("repairing the member", log_str("kind", kind), log_str("cause", record->cause));
     } else {
         log_warn("repaired the member", log_str("kind", kind), log_str("cause", record->cause),
@@ -303,8 +307,8 @@ static void acted(struct start *start, enum start_action action)
                  "existing cluster",
                  log_str("data-dir", config->data_dir), log_hex("useless-member-id", facts->files.self.node_id));
     } else if (action == START_JOIN && !facts->prepared) {
-        log_info("joining the cluster as a learner", log_hex("local-member-id", facts->joiner_id),
-                 log_hex("cluster-id", facts->survey.cluster_id));
+        log_info(facts->survey.self->learner ? "joining the cluster as a learner" : "joining the restored cluster",
+                 log_hex("local-member-id", facts->joiner_id), log_hex("cluster-id", facts->survey.cluster_id));
     } else if (action == START_FOUND && facts->survey.superseded != 0) {
         log_warn("bootstrapping a new cluster, although a cluster with another token still runs on its peer URLs",
                  log_hex("other-cluster-id", facts->survey.superseded),
@@ -350,6 +354,7 @@ static int lock_directory(struct member *member, struct start *start)
 static bool may_need_restore(const struct start *start)
 {
     return start->settings.self_heal != SELF_HEAL_OFF && !start->facts.survey.quorum &&
+           !start_is_about_restore(start->decision.reason) &&
            (start->decision.advice & (ADVICE_RESTORE_FILES | ADVICE_RESTORE_BACKUP)) != 0;
 }
 
@@ -378,8 +383,9 @@ static enum start_result run_until_settled(struct member *member, struct start *
         notify_busy(false);
         const uint64_t now_ms = clock_monotonic_ns() / 1000000;
         if (logged == NULL || strcmp(logged, start->why) != 0 || now_ms - logged_ms >= REMIND_MS) {
-            const bool founding = start->decision.reason == START_FOUNDED_BEFORE;
-            log_warn(founding ? "the member waits for its cluster" : "the repair of the member is waiting",
+            const bool repairs = start->decision.reason != START_FOUNDED_BEFORE && !start->facts.survey.expected &&
+                                 !start_is_about_restore(start->decision.reason);
+            log_warn(repairs ? "the repair of the member is waiting" : "the member waits for its cluster",
                      log_str("cause", start->cause), log_str("reason", start->why),
                      log_str("advice", verdict_advice(member, start)));
             free(logged);
@@ -431,6 +437,7 @@ static void hand_over(struct member *member, struct start *start)
     take_ids(start);
     index_cache_file_trim(member->snap_dir, member->kv);
     member->marks = start->facts.files.marks;
+    member->takeover = start->facts.files.takeover;
     member->wal = start->wal;
     member->contents = start->contents;
     start->wal = NULL;
@@ -482,10 +489,10 @@ bool host_open_data(struct member *member)
 /* --- a removed member --------------------------------------------------------------------------------------------- */
 
 /* Errors are ignored: without the mark, the next start finds out again. */
-void host_note_outcast(struct member *member, enum repair_mark mark)
+void host_note_removal(struct member *member)
 {
     if (member->config->self_heal != SELF_HEAL_OFF) {
-        (void)repair_marks_set(member->repairs, mark);
+        (void)repair_marks_set(member->repairs, REPAIR_MARK_REMOVED);
     }
 }
 
@@ -500,7 +507,7 @@ bool host_can_rejoin(struct member *member)
                                             core_history(member->core), core_kv(member->core));
     if (!rejoins && starting.start.facts.surveys > 0 && !starting.start.facts.survey.quorum) {
         log_warn("no quorum of the cluster responds, so this member cannot tell whether it was added again",
-                 log_str("advice", "after a restore or `kedgectl member replace`, start this member again"));
+                 log_str("advice", "after `kedgectl member replace`, start this member again"));
     }
     start_free(&starting.start);
     return rejoins;

@@ -7,14 +7,15 @@
 
 /* Call after data_dir_set_paths. */
 struct start_settings host_settings(struct member *member);
+/* Sets `initial` and `token`, in the arena of the configuration. */
+void host_take_initial_cluster(struct config *config, struct start_settings *settings);
 
 /* Call after data_dir_prepare. Sets the member's IDs, opens its WAL and database, and returns whether it has run
  * before. Waits for peers without a time limit. Exits with advice if the member must not start. */
 bool host_open_data(struct member *member);
 
-/* Call when the running member is removed, or finds that its peers have a different history. The next start then asks
- * the peers whether they have added a replacement. `mark` is REPAIR_MARK_REMOVED or REPAIR_MARK_CONFLICT. */
-void host_note_outcast(struct member *member, enum repair_mark mark);
+/* Call when the running member is removed. The next start then asks the peers whether they have added a replacement. */
+void host_note_removal(struct member *member);
 /* Call after a removed member has stopped serving. True if a restart would bring it back under a new ID. */
 bool host_can_rejoin(struct member *member);
 

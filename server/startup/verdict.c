@@ -64,6 +64,10 @@ const char *verdict_problem(const struct start *start)
     case START_OTHER_HISTORY:
         return disagreements[files->agreement].problem;
     default:
+        if (start_is_about_restore(start->decision.reason)) {
+            return start->decision.reason == START_OVERTAKEN ? "the restore will not take effect"
+                                                             : "another member was restored";
+        }
         if ((files->marks & REPAIR_MARK_DIVERGED) != 0) {
             return "this member has another history than the other members";
         }
@@ -181,7 +185,7 @@ static const char *remove_database(struct member *member, bool has_spare)
 static bool has_other_history(const struct start *start)
 {
     return start->facts.survey.foreign || (start->facts.files.marks & REPAIR_MARK_DIVERGED) != 0 ||
-           start->decision.reason == START_UNPROVEN_CLUSTER;
+           start->decision.reason == START_UNPROVEN_CLUSTER || start_is_about_restore(start->decision.reason);
 }
 
 static const char *replace(struct member *member, const struct start *start)
@@ -252,6 +256,11 @@ static const char *step_text(struct member *member, const struct start *start, e
     case ADVICE_JOIN_FLAGS:
         return arena_printf(arena, "start it with `--initial-cluster-state=existing --initial-cluster=%s`",
                             shell_quote(arena, join_initial_cluster(config, &start->facts.survey)));
+    case ADVICE_MOVE_DATA:
+        return arena_printf(
+            arena,
+            "to give up this member's data and join the others, stop it, move %s%s elsewhere, and start it again",
+            shell_quote(arena, member->member_dir), *config->wal_dir != '\0' ? " and the files in its wal-dir" : "");
     case ADVICE_REPLACE:
         return replace(member, start);
     case ADVICE_REJOIN:
@@ -407,6 +416,9 @@ void verdict_refuse(struct member *member, const struct start *start, enum start
     const char *path = verdict_path(member, start), *advice = verdict_advice(member, start);
     if (start->decision.reason == START_REMOVED_CANNOT_FORCE) {
         log_fatal(start->why, log_hex("local-member-id", start->facts.files.self.node_id), log_str("advice", advice));
+    }
+    if (start_is_about_restore(start->decision.reason)) {
+        refuse_start(verdict_problem(start), path, start->why, advice);
     }
     if (start->decision.reason == START_MIXED_UP) {
         refuse_start(verdict_problem(start), path, cause_of(member, start), advice);

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "core/fence.h"
 #include "kv/cluster/members_json.h"
 #include "tests/support/memory_member.h"
 
@@ -102,8 +103,8 @@ struct start_member memory_start_member(struct arena *arena, const char *name, c
     return member;
 }
 
-void memory_start_reply(struct core *peer, uint64_t cluster_id, uint64_t from, struct arena *arena,
-                        struct survey_reply *reply)
+void memory_start_reply(struct core *peer, uint64_t cluster_id, uint64_t from, int64_t asker_wall_ms,
+                        struct arena *arena, struct survey_reply *reply)
 {
     struct kv_member *copy;
     const struct bytes json = bytes_str(memory_peer_get(peer, "/members", arena));
@@ -112,4 +113,5 @@ void memory_start_reply(struct core *peer, uint64_t cluster_id, uint64_t from, s
     reply->members = copy;
     reply->has_status = true;
     reply->status = core_repair_status(peer, from);
+    reply->party = (struct takeover_party){core_history_describe(peer, arena), asker_wall_ms, asker_wall_ms};
 }

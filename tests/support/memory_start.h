@@ -26,7 +26,7 @@ void memory_start_free(struct memory_start *m);
 struct start_member memory_start_member(struct arena *arena, const char *name, const char *peer_url);
 
 /* What a running peer replies to a survey. The member list is copied into the arena. */
-void memory_start_reply(struct core *peer, uint64_t cluster_id, uint64_t from, struct arena *arena,
-                        struct survey_reply *reply);
+void memory_start_reply(struct core *peer, uint64_t cluster_id, uint64_t from, int64_t asker_wall_ms,
+                        struct arena *arena, struct survey_reply *reply);
 
 #endif

@@ -97,6 +97,22 @@ static const char *resume_without_member(struct replacement *r)
                         r->argument);
 }
 
+/* A member may decline the place that a restore holds for it, but not a learner that this command adds. The cluster
+ * may allow only one learner, so any other must have become a voter first. */
+static bool is_last_expected_learner(const struct member_change *change, const Etcdserverpb__Member *member)
+{
+    size_t learners = 0;
+    for (size_t i = 0; i < change->list->n_members; i++) {
+        learners += change->list->members[i]->islearner;
+    }
+    const bool is_expected = *member->name != '\0' && member->n_clienturls == 0;
+    if (is_expected && learners > 1) {
+        fprintf(stderr, "A restore expects this member. If it has later writes, it joins only after you move its data "
+                        "directory aside.\n");
+    }
+    return is_expected && learners == 1;
+}
+
 /* Sets the name and the peer URLs of the new member, and the ID of the old one if it still has to be removed. */
 static const char *plan(struct replacement *r)
 {
@@ -113,7 +129,7 @@ static const char *plan(struct replacement *r)
     } else {
         change->name = arena_printf(r->arena, "%s", member->name);
         change->peer_urls = *urls == '\0' ? copy_urls(r->arena, member) : change->peer_urls;
-        r->old_id = member->islearner ? 0 : member->id;
+        r->old_id = member->islearner && !is_last_expected_learner(change, member) ? 0 : member->id;
     }
     if (error != NULL) {
         return error;
@@ -127,7 +143,7 @@ static const char *plan(struct replacement *r)
             member_urls_text(r->arena, change->peer_urls));
     }
     const Etcdserverpb__Member *holder = member_change_at(change, change->peer_urls, r->old_id);
-    if (member != NULL && member->islearner && holder != member) {
+    if (member != NULL && r->old_id == 0 && holder != member) {
         return arena_printf(
             r->arena, "%s is a learner with other peer URLs. To move it, first run: kedgectl member remove %" PRIx64,
             r->argument, member->id);
@@ -265,6 +281,10 @@ static const char *resume_command(const struct replacement *r)
 static const char *remove_old(struct replacement *r)
 {
     struct session *s = r->change.session;
+    const Etcdserverpb__Member *old = member_change_find(&r->change, r->old_id);
+    if (old != NULL && old->islearner) {
+        return member_change_remove(&r->change, r->old_id); /* no quorum depends on it */
+    }
     const char *error = read_alarms(r);
     if (error != NULL) {
         return error;

@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "cmd/kedgeutl/data.h"
+#include "core/member/history_file.h"
 #include "kv/cluster/lineage.h"
 #include "kv/cluster/members_json.h"
 #include "kv/mvcc/row.h"
@@ -15,17 +16,6 @@ struct reading {
     struct old_data *old;
 };
 
-static bool take_id(void *arg, struct bytes key, struct bytes value)
-{
-    const struct reading *r = arg;
-    uint64_t id;
-    (void)value;
-    if (members_json_read_key(key, &id) == 0) {
-        raft_ids_add(&r->old->ids, id);
-    }
-    return true;
-}
-
 static bool take_member(void *arg, struct bytes key, struct bytes value)
 {
     const struct reading *r = arg;
@@ -35,7 +25,8 @@ static bool take_member(void *arg, struct bytes key, struct bytes value)
         old->members = mem_realloc(old->members, (old->member_count + 1) * sizeof *old->members);
         old->members[old->member_count++] = json.member;
     }
-    return take_id(arg, key, value);
+    (void)key;
+    return true;
 }
 
 static bool note_record(void *found, struct bytes key, struct bytes value)
@@ -78,7 +69,6 @@ static int read_records(struct reading *r, struct backend *db)
     old->lineage = lineage.id;
     old->history = lineage.history;
     error = error != 0 ? error : backend_scan(read, BACKEND_MEMBERS, bytes_str(""), take_member, r);
-    error = error != 0 ? error : backend_scan(read, BACKEND_MEMBERS_REMOVED, bytes_str(""), take_id, r);
     backend_read_end(read);
     return error;
 }
@@ -109,8 +99,11 @@ static void read_wal(struct old_data *old)
     }
     if (wal.has_metadata) {
         old->cluster_id = old->cluster_id != 0 ? old->cluster_id : wal.metadata.cluster_id;
-        raft_ids_add(&old->ids, wal.metadata.node_id);
     }
+    uint64_t filed = 0;
+    old->history = history_file_read(config.fs, config.dir, &filed) == 0 && filed != 0 ? filed : old->history;
+    old->term = wal.hard_state.term;
+    old->write_ms = wal.write_ms != 0 ? wal.write_ms : wal_modified_ms(&config);
     if (old->problem == NULL && wal.first_index <= old->last.index + 1 && wal.last_index > old->last.index) {
         old->last = (struct raft_position){wal.last_index, wal_salvage_term(&wal, wal.last_index)};
     }
@@ -128,5 +121,4 @@ void old_data_read(struct arena *arena, const char *data_dir, const char *wal_di
 void old_data_free(struct old_data *old)
 {
     free(old->members);
-    free(old->ids.ids);
 }

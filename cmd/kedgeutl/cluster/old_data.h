@@ -14,7 +14,8 @@ struct old_data {
     int64_t revision; /* of the database, which may lack the last writes */
     struct kv_member *members;
     size_t member_count;
-    struct raft_ids ids;       /* of all current and removed members */
+    uint64_t term;
+    int64_t write_ms;          /* as wal_write_time */
     struct raft_position last; /* the last entry that the database and the WAL reach together */
 };
 

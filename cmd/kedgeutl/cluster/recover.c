@@ -5,7 +5,6 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/destination.h"
 #include "cmd/kedgeutl/scratch.h"
-#include "core/member/repair_log.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -28,25 +27,15 @@ const char commands_cluster_recover_about[] =
     "The member's old data moves to the directory damaged in its data directory. The command needs free space\n"
     "for two more copies of the database.";
 
+#define RESTORE "`kedgeutl restore --require-majority"
+
 struct comparison {
     struct site *site;
-    struct raft_position own; /* index 0 = this member has no usable data */
-    uint64_t lineage;         /* of this member; 0 = unknown */
-    const char *best_name;    /* the other member with the most data; NULL = none */
-    struct raft_position best;
-    const char *unknown_name;   /* a running member that does not report how far its log reaches */
-    const char *untrusted_name; /* a running member that cannot be asked, because of a certificate */
-    unsigned voters, available;
+    uint64_t lineage; /* of this member; 0 = unknown */
     struct destination destination;
-    const struct backup_lineage *backups; /* NULL = none can be restored */
-    struct backup_point backups_end;
+    struct recovery_backups backups;
+    uint64_t successor; /* the lineage that has replaced that of the backups */
 };
-
-/* Raft's rule for elections: the member that is further by it has every committed entry that the other has. */
-static bool is_further(struct raft_position a, struct raft_position b)
-{
-    return a.term != b.term && a.term != 0 && b.term != 0 ? a.term > b.term : a.index > b.index;
-}
 
 static void print_row(const char *name, const char *text)
 {
@@ -60,54 +49,63 @@ static const char *position_text(struct arena *arena, const char *state, struct 
 
 /* --- the comparison ----------------------------------------------------------------------------------------------- */
 
-static const char *compare_self(struct comparison *c, const struct survey_reply *reply)
+static const char *name_of(const struct site *site, const struct kv_member *member)
 {
-    const struct site *site = c->site;
-    if (site->running && (reply == NULL || reply->failure != NULL || !reply->has_status)) {
+    return printable(site->arena, takeover_name(member->name, member->id, site->arena));
+}
+
+/* A running member's files cannot be read, so its own reply stands in for them. */
+static void take_own_reply(struct comparison *c)
+{
+    struct takeover_site *found = &c->site->found;
+    c->lineage = c->site->old.lineage;
+    for (size_t i = 0; c->site->running && i < found->member_count; i++) {
+        const struct survey_reply *reply = takeover_site_reply(found, &found->members[i]);
+        if (takeover_site_is_self(found, &found->members[i]) && reply != NULL && reply->failure == NULL) {
+            found->last = reply->status.last;
+            found->write_ms = takeover_write_ms(&reply->party);
+            c->lineage = found->history = reply->status.history;
+        }
+    }
+}
+
+static const char *describe_self(const struct site *site)
+{
+    if (site->running && site->found.last.index == 0) {
         return "this member: running, but it does not respond; stop it to read its files";
     }
     if (site->old.problem != NULL) {
         return arena_printf(site->arena, "this member: %s", site->old.problem);
     }
-    c->own = site->running ? reply->status.last : site->old.last;
-    c->lineage = site->running ? reply->status.history : site->old.lineage;
-    return position_text(site->arena, site->running ? "this member: running" : "this member: stopped", c->own);
+    return position_text(site->arena, site->running ? "this member: running" : "this member: stopped",
+                         site->found.last);
 }
 
-static const char *compare_other(struct comparison *c, const char *name, const struct survey_reply *reply)
+static const char *describe_other(const struct site *site, const struct survey_reply *reply)
 {
-    struct arena *arena = c->site->arena;
+    struct arena *arena = site->arena;
     if (reply != NULL && reply->untrusted) {
-        c->untrusted_name = name;
         return arena_printf(arena, "running, but it cannot be asked: %s", printable(arena, reply->failure));
     }
     if (reply == NULL || reply->failure != NULL) {
         return arena_printf(arena, "no response: %s", reply != NULL ? printable(arena, reply->failure) : "no peer URL");
     }
-    if (!reply->has_status || reply->status.last.index == 0) {
-        c->unknown_name = name;
-        return "running etcd or an older release, which does not report its Raft index here";
+    if (takeover_site_is_foreign(&site->found, reply)) {
+        return arena_printf(arena, "running with another history, at revision %" PRId64, reply->status.revision);
     }
-    if (c->best_name == NULL || is_further(reply->status.last, c->best)) {
-        c->best_name = name;
-        c->best = reply->status.last;
+    if (!reply->has_status || reply->status.last.index == 0) {
+        return "running etcd or an older release, which does not report its Raft index here";
     }
     return position_text(arena, "running", reply->status.last);
 }
 
-static void compare_members(struct comparison *c)
+static void print_members(const struct site *site)
 {
-    size_t count;
-    const struct kv_member *members = site_members(c->site, &count);
-    for (size_t i = 0; i < count; i++) {
-        const struct kv_member *member = &members[i];
-        const struct survey_reply *reply = site_reply_of(c->site, member);
-        const char *name = *member->name != '\0' ? printable(c->site->arena, member->name)
-                                                 : arena_printf(c->site->arena, "%" PRIx64, member->id);
-        const bool is_self = site_is_self(c->site, member);
-        print_row(name, is_self ? compare_self(c, reply) : compare_other(c, name, reply));
-        c->voters += !member->learner;
-        c->available += !member->learner && (is_self ? c->own.index != 0 : reply != NULL && reply->failure == NULL);
+    const struct takeover_site *found = &site->found;
+    for (const struct kv_member *member = found->members; member < found->members + found->member_count; member++) {
+        print_row(name_of(site, member), takeover_site_is_self(found, member)
+                                             ? describe_self(site)
+                                             : describe_other(site, takeover_site_reply(found, member)));
     }
 }
 
@@ -120,75 +118,68 @@ static const char *compare_backups(struct comparison *c, const char *error)
     if (*c->site->config.backup_dir == '\0') {
         return "none, because the configuration has no backup-dir";
     }
+    if (error == NULL && catalog->count == 0 && catalog->unreadable_count == 0) {
+        return "none: backup-dir is empty. If it should not be, check that it is mounted";
+    }
     const bool has_own = error == NULL && c->lineage != 0 && backup_catalog_lineage(catalog, c->lineage) != NULL;
     const struct backup_request request = {.lineage = has_own ? c->lineage : 0, .allow_incomplete = true};
     error = error != NULL ? error : backup_choose(arena, catalog, &request, &plan);
     if (error != NULL) {
+        c->backups.state = catalog->count > 1 ? BACKUPS_AMBIGUOUS : BACKUPS_UNREADABLE;
         return arena_printf(arena, "unknown: %s", error);
     }
-    c->backups = plan.lineage;
-    c->backups_end = backup_reach(plan.lineage, plan.backup, NULL).end;
-    const char *end = arena_printf(arena, "revision %" PRId64 " of %s", c->backups_end.revision,
-                                   backup_time_text(arena, c->backups_end.time_s));
-    return has_own ? arena_printf(arena, "Raft index %" PRIu64 ", %s", c->backups_end.index, end)
-                   : arena_printf(arena, "%s, in lineage %" PRIx64, end, plan.lineage->about.id);
-}
-
-static bool differed_from_majority(const struct site *site)
-{
-    const struct repair_log log = {.fs = wal_fs_posix(), .data_dir = site->config.data_dir};
-    unsigned marks = 0;
-    return repair_marks_read(&log, &marks) == 0 && (marks & REPAIR_MARK_HASH) != 0;
+    const struct backup_point end = backup_reach(plan.lineage, plan.backup, NULL).end;
+    const struct backup_lineage *successor = backup_successor(catalog, plan.lineage);
+    c->backups =
+        (struct recovery_backups){plan.lineage->about.id == c->lineage ? BACKUPS_OWN_LINEAGE : BACKUPS_OTHER_LINEAGE,
+                                  end.index, successor != NULL};
+    c->successor = successor != NULL ? successor->about.id : 0;
+    const char *text =
+        arena_printf(arena, "revision %" PRId64 " of %s", end.revision, backup_time_text(arena, end.time_s));
+    return has_own ? arena_printf(arena, "Raft index %" PRIu64 ", %s", end.index, text)
+                   : arena_printf(arena, "%s, in lineage %" PRIx64, text, plan.lineage->about.id);
 }
 
 /* Returns NULL, or what the operator should do instead of recovering here. */
 static const char *better_choice(const struct comparison *c)
 {
+    /* A text that starts with a space continues the name of a peer. */
+    static const char *const texts[] = {
+        [RECOVER_NOT_NEEDED] = "with this member, a majority is available, so no recovery is needed. Start it",
+        [RECOVER_PEER_UNTRUSTED] = " is running, but one side refused a certificate. Give every host its current "
+                                   "certificates, and see `kedgectl status`",
+        [RECOVER_OVERTAKEN] =
+            "this member holds a restore, and the other members have moved on without it. Run this command on "
+            "one of them",
+        [RECOVER_DATA_DIFFERED] = "this member's database differed from the majority's, and was not repaired. Run this "
+                                  "command on another survivor, or run " RESTORE "`",
+        [RECOVER_FROM_BACKUPS] =
+            "the backups have more data than any member that responds. Stop the members, and run " RESTORE "`",
+        [RECOVER_ON_PEER] = " has the most data. Run `kedgeutl recover` on its host",
+        [RECOVER_PEER_WROTE_LATER] =
+            " has later writes, in another history. To keep those, run `kedgeutl recover` on its host",
+        [RECOVER_PEER_UNKNOWN] = " may have more data. Compare the Raft indexes in `kedgectl endpoint status`",
+        [RECOVER_BACKUPS_AMBIGUOUS] =
+            "the backups may have more data. Compare their lineages with `kedgeutl backup list`, "
+            "and to use one, run " RESTORE " --lineage`",
+        [RECOVER_BACKUPS_UNREADABLE] =
+            "the backups may have more data, but cannot be read. Check that their destination is "
+            "mounted or reachable",
+    };
     struct arena *arena = c->site->arena;
-    const struct raft_position best = c->best_name != NULL && is_further(c->best, c->own) ? c->best : c->own;
-    const bool comparable = c->backups != NULL && (c->backups->about.id == c->lineage || best.index == 0);
-    const struct backup_lineage *successor = comparable ? backup_successor(&c->destination.catalog, c->backups) : NULL;
-    if (c->available > c->voters / 2 && c->voters > 1) {
-        return c->site->running
-                   ? "a majority of the members is running, so no recovery is needed. See `kedgectl status`"
-                   : "with this member, a majority is available, so no recovery is needed. Start it";
+    const struct recovery_choice choice = recovery_choose(&c->site->found, &c->backups);
+    if (choice.kind == RECOVER_NOT_NEEDED && c->site->running) {
+        return "a majority of the members is running, so no recovery is needed. See `kedgectl status`";
     }
-    if (c->untrusted_name != NULL) {
-        return arena_printf(arena,
-                            "%s is running, but one side refused a certificate. Give every host its current "
-                            "certificates, and see `kedgectl status`",
-                            c->untrusted_name);
-    }
-    if (successor != NULL) {
+    if (choice.kind == RECOVER_SUPERSEDED) {
         return arena_printf(
             arena,
             "the backups show that the cluster was restored or recovered without this member (lineage %" PRIx64
-            "). Start this member to join that cluster, or run `kedgeutl restore`",
-            successor->about.id);
+            "). Start this member to join that cluster, or run " RESTORE "`",
+            c->successor);
     }
-    if (differed_from_majority(c->site)) {
-        return "this member's database differed from the majority's, and was not repaired. Run this command on another "
-               "survivor, or run `kedgeutl restore`";
-    }
-    if (comparable && c->backups_end.index > best.index) {
-        return "the backups have more data than any member that responds. Stop the members, and run `kedgeutl restore`";
-    }
-    if (c->best_name != NULL && is_further(c->best, c->own)) {
-        return arena_printf(arena, "%s has the most data. Run `kedgeutl recover` on its host", c->best_name);
-    }
-    if (c->unknown_name != NULL) {
-        return arena_printf(arena, "%s may have more data. Compare the Raft indexes in `kedgectl endpoint status`",
-                            c->unknown_name);
-    }
-    if (c->backups == NULL && c->destination.catalog.count > 1) {
-        return "the backups may have more data. Compare their lineages with `kedgeutl backup list`, and to use one, "
-               "run `kedgeutl restore --lineage`";
-    }
-    if (c->backups == NULL && *c->site->config.backup_dir != '\0') {
-        return "the backups may have more data, but cannot be read. Check that their destination is mounted or "
-               "reachable";
-    }
-    return NULL;
+    return choice.peer != NULL ? arena_printf(arena, "%s%s", name_of(c->site, choice.peer), texts[choice.kind])
+                               : texts[choice.kind];
 }
 
 /* --- the recovery ------------------------------------------------------------------------------------------------- */
@@ -224,10 +215,10 @@ static const char *decide(struct cli_call *call, const struct comparison *c)
     if (obstacle != NULL) {
         return obstacle;
     }
-    if (c->own.index == 0) {
-        return better != NULL ? better
-                              : "this member's data cannot be used. Run this command on another survivor, or run "
-                                "`kedgeutl restore`";
+    if (site->found.last.index == 0) {
+        return better != NULL
+                   ? better
+                   : "this member's data cannot be used. Run this command on another survivor, or run " RESTORE "`";
     }
     if (better != NULL && !cli_bool(call, "force")) {
         return arena_printf(site->arena, "%s. Nothing was changed; --force uses this member's data anyway", better);
@@ -255,7 +246,8 @@ int commands_cluster_recover(struct cli_call *call)
         site_survey(&site);
         const char *unreadable = *site.config.backup_dir != '\0' ? site_open_backups(&site, &c.destination) : NULL;
         printf("What is left of the cluster:\n");
-        compare_members(&c);
+        take_own_reply(&c);
+        print_members(&site);
         print_row("backups", compare_backups(&c, unreadable));
         fflush(stdout);
         error = decide(call, &c);

@@ -11,13 +11,18 @@ const struct cli_flag commands_cluster_restore_flags[] = {
     SITE_CONFIG_FLAGS,
     RESTORE_POINT_FLAGS,
     IDENTITY_FLAG,
+    {"require-majority", 0, CLI_BOOL, "false", NULL, false,
+     "serve only after a majority of the members has joined (recommended)"},
     {"dry-run", 0, CLI_BOOL, "false", NULL, false, "read and verify everything, but change nothing"},
     {0},
 };
 
 const char commands_cluster_restore_about[] =
     "Restores the whole cluster. Stop all members, run this on one member's host, and start that member. Then start\n"
-    "the others: they set their old data aside, join, and become voters.\n"
+    "the others: they set their old data aside, and join. A member that has a write from after this command does not.\n"
+    "\n"
+    "Use --require-majority unless most hosts are lost. Without it, the restored member serves alone at once, and the\n"
+    "cluster splits if the others are only cut off.\n"
     "\n"
     "The member's settings supply its name, addresses, directories, backup destination and credentials. They come\n"
     "from a configuration file, variables or a static pod manifest. SOURCE names another destination, a snapshot\n"
@@ -35,7 +40,8 @@ static void print_better_undo(const struct site *site, const char *where, const 
         return;
     }
     printf("That returns to this member's old data, which ends before the backups (revision %" PRId64 ").\n"
-           "To keep their later writes, run this instead: kedgeutl restore%s --lineage %" PRIx64 "%s %s\n",
+           "To keep their later writes, run this instead: kedgeutl restore --require-majority%s --lineage %" PRIx64
+           "%s %s\n",
            own->end.revision, site->config_flags, old->lineage, past->keys != NULL ? " --identity KEY_FILE" : "",
            shell_quote(site->arena, where));
 }
@@ -66,8 +72,9 @@ static void print_loss(const struct site *site, const char *where, const struct 
     } else if (t->old_dir != NULL) {
         const char *wal =
             arena_printf(site->arena, "%s%s", site->config.wal_dir, t->old_dir + strlen(site->config.data_dir));
-        printf("To undo the restore, stop all members and run: kedgeutl restore%s %s%s%s\n", site->config_flags,
-               shell_quote(site->arena, t->old_dir), *site->config.wal_dir != '\0' ? " --source-wal-dir " : "",
+        printf("To undo the restore, stop all members and run: kedgeutl restore --require-majority%s %s%s%s\n",
+               site->config_flags, shell_quote(site->arena, t->old_dir),
+               *site->config.wal_dir != '\0' ? " --source-wal-dir " : "",
                *site->config.wal_dir != '\0' ? shell_quote(site->arena, wal) : "");
         print_better_undo(site, where, past);
     }
@@ -104,6 +111,7 @@ static int restore_from(struct cli_call *call, struct site *site, const char *wh
                                     .parent_lineage = past->backup != NULL ? past->backup->lineage.id : 0,
                                     .dry_run = cli_bool(call, "dry-run")},
                          .backup = past->backup,
+                         .requires_majority = cli_bool(call, "require-majority"),
                          .revision = past->reached.revision};
     if (past->is_data_dir) {
         describe_data_dir(call, where, past->wal_dir, &t);
@@ -131,8 +139,10 @@ static int restore_site(struct cli_call *call, struct site *site)
     const char *where = call->arg_count == 1 ? call->args[0] : site->config.backup_dir;
     struct restore_point past = {.wal_dir = site_config_wal_dir_of(site, where)};
     if (*where == '\0' && call->arg_count == 0) {
-        return cli_fail(CLI_ERROR, "%s has no backup-dir. Name a destination or a snapshot: kedgeutl restore SOURCE",
-                        site->config_source);
+        return cli_fail(
+            CLI_ERROR,
+            "%s has no backup-dir. Name a destination or a snapshot: kedgeutl restore --require-majority SOURCE",
+            site->config_source);
     }
     const char *interruption = call->arg_count == 0 && !site->running ? takeover_interruption(site) : NULL;
     if (interruption != NULL) {

@@ -1,12 +1,13 @@
 /* Reads a member's old data, and asks the other members for their state. */
 #include "cmd/kedgeutl/cluster/site.h"
 
+#include "base/os/clock.h"
 #include "base/os/dir.h"
 #include "base/os/owner.h"
 #include "base/text/shell.h"
 #include "core/start/peer_urls.h"
 #include "server/repair/peer_client.h"
-#include "server/startup/bootstrap.h"
+#include "server/startup/host.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -16,6 +17,7 @@
 #include <unistd.h>
 
 #define MAX_URLS 256
+#define STEP_DOWN_ELECTIONS 5 /* two for the leader, and two more for its followers */
 
 /* --- the data ----------------------------------------------------------------------------------------------------- */
 
@@ -112,39 +114,6 @@ const char *site_open_backups(const struct site *site, struct destination *out)
 
 /* --- the members -------------------------------------------------------------------------------------------------- */
 
-bool site_is_self(const struct site *site, const struct kv_member *member)
-{
-    return strcmp(member->name, site->config.name) == 0 ||
-           survey_find(member, 1, UINT64_MAX, &site->config.initial_advertise_peer_urls) != NULL;
-}
-
-static const struct kv_member *configured_members(const struct site *site)
-{
-    const struct config *config = &site->config;
-    struct kv_member *members = arena_zalloc(site->arena, (config->initial_member_count + 1) * sizeof *members);
-    for (size_t i = 0; i < config->initial_member_count; i++) {
-        const struct url_list *urls = &config->initial_members[i].peer_urls;
-        members[i] = (struct kv_member){.name = config->initial_members[i].name,
-                                        .peer_urls = (char *const *)bootstrap_url_texts(site->arena, urls),
-                                        .peer_url_count = urls->count};
-    }
-    return members;
-}
-
-const struct kv_member *site_members(const struct site *site, size_t *count)
-{
-    if (site->old.member_count > 0) {
-        *count = site->old.member_count;
-        return site->old.members;
-    }
-    if (site->survey.self != NULL) {
-        *count = site->survey.member_count;
-        return site->survey.members;
-    }
-    *count = site->config.initial_member_count;
-    return configured_members(site);
-}
-
 bool site_is_in_backup(const struct site *site, const struct backup_manifest *backup)
 {
     struct url_list urls;
@@ -152,8 +121,8 @@ bool site_is_in_backup(const struct site *site, const struct backup_manifest *ba
            url_list_has(&urls, site->config.initial_advertise_peer_urls.items[0].text);
 }
 
-/* initial-cluster may name none of today's members. A restore that missed them would retire their IDs, and so stop a
- * healthy cluster. Other clusters can share the destination, so only backups that list this member count. */
+/* initial-cluster may name none of today's members, and a restore next to a healthy cluster is useless. Other clusters
+ * can share the destination, so only backups that list this member count. */
 static void add_urls_of_backups(const struct site *site, struct peer_urls *urls)
 {
     struct destination destination;
@@ -168,51 +137,60 @@ static void add_urls_of_backups(const struct site *site, struct peer_urls *urls)
     destination_close(&destination);
 }
 
-void site_survey(struct site *site)
+static void ask_all(struct site *site, struct peer_urls *urls)
 {
-    const struct config *config = &site->config;
-    const struct survey_asker asker = {0}; /* the old IDs may be lost, so any cluster that lists this member counts */
-    struct peer_urls urls = {0};
-    site->settings = (struct start_settings){.self = {config->name, config->initial_advertise_peer_urls}};
-    site->replies = arena_alloc(site->arena, MAX_URLS * sizeof *site->replies);
-    site->reply_count = 0;
-    peer_urls_add_members(&urls, site->old.members, site->old.member_count);
-    peer_urls_add_members(&urls, configured_members(site), config->initial_member_count);
-    if (site->old.member_count == 0 && !site->running && *config->backup_dir != '\0') {
-        add_urls_of_backups(site, &urls);
-    }
-    while (site->reply_count < urls.count && site->reply_count < MAX_URLS) {
-        const size_t first = site->reply_count;
-        for (; site->reply_count < urls.count && site->reply_count < MAX_URLS; site->reply_count++) {
-            site->replies[site->reply_count] =
-                (struct survey_reply){.url = arena_printf(site->arena, "%s", urls.items[site->reply_count])};
+    const struct survey_asker asker = {0};
+    struct takeover_site *found = &site->found;
+    site->command_ms = clock_wall_ns() / 1000000;
+    found->reply_count = 0;
+    while (found->reply_count < urls->count && found->reply_count < MAX_URLS) {
+        const size_t first = found->reply_count;
+        for (; found->reply_count < urls->count && found->reply_count < MAX_URLS; found->reply_count++) {
+            found->replies[found->reply_count] =
+                (struct survey_reply){.url = arena_printf(site->arena, "%s", urls->items[found->reply_count])};
         }
-        peer_client_ask(config, site->arena, &asker, &site->replies[first], site->reply_count - first, false);
-        for (size_t i = first; i < site->reply_count; i++) {
-            struct survey_reply *reply = &site->replies[i];
-            if (survey_follows(&site->settings, &asker, reply)) {
-                peer_urls_add_members(&urls, reply->members, reply->member_count);
-            } else if (reply->failure == NULL) {
-                const bool serves = !reply->has_status || reply->status.leader != 0;
-                site->stranger_url = serves && reply->member_count > 0 ? reply->url : site->stranger_url;
-                reply->failure = "its cluster does not list this member";
+        peer_client_ask(&site->config, site->arena, &asker, &found->replies[first], found->reply_count - first, false);
+        for (size_t i = first; i < found->reply_count; i++) {
+            if (survey_follows(&site->settings, &asker, &found->replies[i])) {
+                peer_urls_add_members(urls, found->replies[i].members, found->replies[i].member_count);
             }
         }
     }
-    peer_urls_free(&urls);
-    site->survey = survey_combine(&site->settings, &asker, site->replies, site->reply_count, site->arena);
+    takeover_site_combine(found, site->arena);
 }
 
-const struct survey_reply *site_reply_of(const struct site *site, const struct kv_member *member)
+void site_survey(struct site *site)
 {
-    const struct survey_reply *found = NULL;
-    for (size_t k = 0; k < site->reply_count; k++) {
-        const struct survey_reply *reply = &site->replies[k];
-        for (size_t i = 0; i < member->peer_url_count; i++) {
-            if (strcmp(reply->url, member->peer_urls[i]) == 0 && (found == NULL || found->failure != NULL)) {
-                found = reply;
-            }
+    struct config *config = &site->config;
+    const struct old_data *old = &site->old;
+    struct peer_urls urls = {0};
+    site->settings = (struct start_settings){.self = {config->name, config->initial_advertise_peer_urls}};
+    host_take_initial_cluster(config, &site->settings);
+    site->found = (struct takeover_site){.settings = &site->settings,
+                                         .old_members = old->members,
+                                         .old_member_count = old->member_count,
+                                         .history = old->history,
+                                         .term = old->term,
+                                         .last = old->problem == NULL ? old->last : (struct raft_position){0},
+                                         .write_ms = old->write_ms,
+                                         .replies = arena_alloc(site->arena, MAX_URLS * sizeof(struct survey_reply))};
+    (void)repair_marks_read(&(struct repair_log){.fs = wal_fs_posix(), .data_dir = config->data_dir},
+                            &site->found.marks);
+    peer_urls_add_members(&urls, old->members, old->member_count);
+    for (size_t i = 0; i < config->initial_member_count; i++) {
+        for (size_t k = 0; k < config->initial_members[i].peer_urls.count; k++) {
+            peer_urls_add(&urls, config->initial_members[i].peer_urls.items[k].text);
         }
     }
-    return found;
+    if (old->member_count == 0 && !site->running && *config->backup_dir != '\0') {
+        add_urls_of_backups(site, &urls);
+    }
+    const uint64_t until_ns = clock_monotonic_ns() + STEP_DOWN_ELECTIONS * config->election_timeout_ms * 1000000;
+    ask_all(site, &urls);
+    while (!site->running && takeover_find_obstacle(&site->found) == OBSTACLE_LEADER &&
+           clock_monotonic_ns() < until_ns) {
+        clock_rest_ns(config->election_timeout_ms * 1000000 / 4);
+        ask_all(site, &urls);
+    }
+    peer_urls_free(&urls);
 }

@@ -6,7 +6,7 @@
 #include "cmd/kedgeutl/cluster/old_data.h"
 #include "cmd/kedgeutl/cluster/site_config.h"
 #include "cmd/kedgeutl/destination.h"
-#include "core/start/survey.h"
+#include "core/start/takeover_command.h"
 #include "server/config/config.h"
 #include "snapshot/backup/backup_manifest.h"
 
@@ -23,10 +23,8 @@ struct site {
 
     /* From site_survey. */
     struct start_settings settings;
-    struct survey_reply *replies; /* of every known peer URL, including this member's */
-    size_t reply_count;
-    struct survey survey;
-    const char *stranger_url; /* of a member that has a leader, but does not list this member; or NULL */
+    struct takeover_site found;
+    int64_t command_ms; /* when the survey began */
 };
 
 /* `call` has SITE_CONFIG_FLAGS. Unless `only_look` is set, the member must be stopped, and cannot start until
@@ -37,14 +35,9 @@ void site_close(struct site *site);
 const char *site_open_backups(const struct site *site, struct destination *out);
 
 /* Asks every member that the configuration, the old data or another member names. Without old data, it also asks
- * those in the backups. */
+ * those in the backups. It gives a leader that has just lost its quorum the time to step down. */
 void site_survey(struct site *site);
-/* The reply from one of the member's peer URLs, preferably a successful one; NULL if none was asked. */
-const struct survey_reply *site_reply_of(const struct site *site, const struct kv_member *member);
-bool site_is_self(const struct site *site, const struct kv_member *member);
 /* Whether the backup, which may be NULL, lists this member's peer URL. */
 bool site_is_in_backup(const struct site *site, const struct backup_manifest *backup);
-/* The cluster's members according to the old data, or else to a running member or the configuration. */
-const struct kv_member *site_members(const struct site *site, size_t *count);
 
 #endif

@@ -6,7 +6,6 @@
 #include "base/text/shell.h"
 #include "cmd/common/output/progress.h"
 #include "cmd/common/printable.h"
-#include "kv/cluster/learners.h"
 #include "raft/ids.h"
 #include "server/startup/bootstrap.h"
 #include "snapshot/backup/backup_choose.h"
@@ -20,161 +19,109 @@
 
 #define STEP_ROWS 100000
 
-/* A member that fails the TLS handshake is running, and only its state is unknown. */
-static const char *hidden_quorum(const struct site *site)
+static const char *append_name(const struct site *site, const char *list, const char *name)
 {
-    size_t count, voters = 0, running = 0;
-    const struct kv_member *members = site_members(site, &count);
+    return arena_printf(site->arena, "%s%s%s", list, *list == '\0' ? "" : ", ", printable(site->arena, name));
+}
+
+/* --- obstacles ---------------------------------------------------------------------------------------------------- */
+
+static const char *certificate_refusals(const struct site *site)
+{
     const char *refusals = "";
-    for (size_t i = 0; i < count; i++) {
-        voters += !members[i].learner;
-    }
-    for (size_t i = 0; i < site->reply_count; i++) {
-        const struct survey_reply *reply = &site->replies[i];
-        running += reply->failure == NULL || reply->untrusted;
+    for (size_t i = 0; i < site->found.reply_count; i++) {
+        const struct survey_reply *reply = &site->found.replies[i];
         if (reply->untrusted) {
             refusals = arena_printf(site->arena, "%s\n  %s: %s", refusals, printable(site->arena, reply->url),
                                     printable(site->arena, reply->failure));
         }
     }
-    if (*refusals == '\0' || running <= voters / 2) {
-        return NULL;
-    }
-    return arena_printf(site->arena,
-                        "the other members are running and may have a quorum, so nothing was changed. They cannot be "
-                        "asked, because one side refused a certificate:%s\nGive every host its current certificates. "
-                        "To restore the whole cluster, stop all members first",
-                        refusals);
+    return refusals;
 }
 
 const char *takeover_obstacle(const struct site *site)
 {
+    const struct takeover_site *found = &site->found;
     const char *names = "";
-    for (size_t i = 0; i < site->survey.peer_count; i++) {
-        const struct survey_peer *peer = &site->survey.peers[i];
-        if (peer->kind != SURVEY_SILENT) {
-            names = arena_printf(site->arena, "%s%s%s", names, *names == '\0' ? "" : ", ",
-                                 printable(site->arena, peer->member->name));
-        }
+    for (const struct survey_peer *peer = found->survey.peers;
+         peer != NULL && peer < found->survey.peers + found->survey.peer_count; peer++) {
+        names = peer->kind != SURVEY_SILENT ? append_name(site, names, peer->member->name) : names;
     }
-    if (site->stranger_url != NULL) {
+    const enum takeover_obstacle obstacle = takeover_find_obstacle(found);
+    switch (obstacle) {
+    case OBSTACLE_NONE:
+        return NULL;
+    case OBSTACLE_NOT_LISTED:
         return arena_printf(
             site->arena,
-            "the cluster at %s is running and has removed this member, so nothing was changed. Use the host "
-            "of a current member, or stop that cluster first",
-            printable(site->arena, site->stranger_url));
-    }
-    if (!site->survey.quorum) {
-        return hidden_quorum(site);
-    }
-    if (site->survey.awaited) {
+            "the cluster at %s is running, and has removed this member or never had it, so nothing was "
+            "changed. For a drill, use `kedgeutl snapshot restore` and `kedgeutl open`, which leave that "
+            "cluster and its backups alone. To restore that cluster, use the host of one of its members",
+            printable(site->arena, found->stranger_url));
+    case OBSTACLE_HIDDEN_QUORUM:
+        return arena_printf(
+            site->arena,
+            "the other members are running and may have a quorum, so nothing was changed. They cannot be "
+            "asked, because one side refused a certificate:%s\nGive every host its current certificates. "
+            "To restore the whole cluster, stop all members first",
+            certificate_refusals(site));
+    case OBSTACLE_EXPECTED:
         return arena_printf(site->arena,
                             "a cluster is running on %s and expects this member, so nothing was changed. Start this "
                             "member, and it joins. To start over instead, stop %s first",
                             names, names);
-    }
-    if (site->old.history != 0 && site->survey.history != 0 && site->old.history != site->survey.history) {
+    case OBSTACLE_OTHER_HISTORY:
         return arena_printf(site->arena,
                             "a cluster is running on %s with another history than this member's data, so nothing was "
                             "changed. It may have started empty, and this member may have the only copy. To compare "
                             "the two, start this member and run `kedgectl status`. To give up that cluster's data, "
                             "stop %s first",
                             names, names);
+    default:
+        return arena_printf(site->arena,
+                            "the cluster has a quorum without this member (%s), so nothing was changed. To repair only "
+                            "this member, run `kedgectl member replace %s` and start it. To restore the whole cluster, "
+                            "stop all members first",
+                            obstacle == OBSTACLE_LEADER ? printable(site->arena, found->leader_url) : names,
+                            shell_quote(site->arena, site->config.name));
     }
-    return arena_printf(site->arena,
-                        "the cluster has a quorum without this member (%s), so nothing was changed. To repair only "
-                        "this member, run `kedgectl member replace %s` and start it. To restore the whole cluster, "
-                        "stop all members first",
-                        names, shell_quote(site->arena, site->config.name));
 }
 
 /* --- the new cluster ---------------------------------------------------------------------------------------------- */
-
-/* A learner that replaces a lost member has no name until it starts, but initial-cluster may know its peer URL. */
-static const char *name_of(const struct site *site, const struct kv_member *member)
-{
-    const struct config *config = &site->config;
-    for (size_t i = 0; *member->name == '\0' && i < config->initial_member_count; i++) {
-        if (survey_find(member, 1, UINT64_MAX, &config->initial_members[i].peer_urls) != NULL) {
-            return config->initial_members[i].name;
-        }
-    }
-    return member->name;
-}
-
-/* Every member that is expected becomes a voter, so a learner that the operator has added is left out. */
-static bool is_expected(const struct site *site, const struct kv_member *member)
-{
-    bool is_founder = false;
-    for (size_t i = 0; i < site->config.initial_member_count; i++) {
-        is_founder |= strcmp(site->config.initial_members[i].name, member->name) == 0;
-    }
-    return *member->name != '\0' && (!member->learner || is_founder || kv_learner_is_expected(member));
-}
-
-static bool has_name(const struct kv_member *members, size_t count, const char *name)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(members[i].name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static const char *append_name(const struct site *site, const char *list, const char *name)
-{
-    return arena_printf(site->arena, "%s%s%s", list, *list == '\0' ? "" : ", ", printable(site->arena, name));
-}
 
 static void choose_members(const struct site *site, struct takeover *t, struct snapshot_restore_config *config)
 {
     const struct url_list *own_urls = &site->config.initial_advertise_peer_urls;
     size_t count;
-    const struct kv_member *old = site_members(site, &count);
+    const struct kv_member *others = takeover_other_members(&site->found, &count, site->arena);
     struct snapshot_restore_member *members = arena_alloc(site->arena, (count + 1) * sizeof *members);
     members[0] = (struct snapshot_restore_member){site->config.name, bootstrap_url_texts(site->arena, own_urls),
                                                   own_urls->count};
     config->members = members;
     config->member_count = 1;
-    t->others = t->left_out = "";
-    for (size_t i = 0; i < count; i++) {
-        struct kv_member member = old[i];
-        if (site_is_self(site, &member)) {
-            continue;
-        }
-        const char *name = name_of(site, &member);
-        member.name = has_name(old, count, name) ? member.name : name;
-        if (is_expected(site, &member)) {
+    t->left_out = "";
+    for (const struct kv_member *member = others; member < others + count; member++) {
+        if (member->learner) {
+            t->left_out = append_name(site, t->left_out, member->peer_urls[0]);
+        } else {
             members[config->member_count++] = (struct snapshot_restore_member){
-                member.name, (const char *const *)member.peer_urls, member.peer_url_count};
-            t->others = append_name(site, t->others, member.name);
-        } else if (member.peer_url_count > 0) {
-            t->left_out = append_name(site, t->left_out, member.peer_urls[0]);
+                member->name, (const char *const *)member->peer_urls, member->peer_url_count};
         }
     }
 }
 
-/* Collects every ID that a member on these hosts may still have, and returns the cluster ID that goes with them. */
-static uint64_t collect_ids(const struct site *site, const struct takeover *t, struct raft_ids *ids)
+static uint64_t choose_cluster_id(const struct site *site, const struct takeover *t)
 {
     const struct config *config = &site->config;
+    uint64_t *founders = arena_alloc(site->arena, (config->initial_member_count + 1) * sizeof *founders);
     for (size_t i = 0; i < config->initial_member_count; i++) {
         const struct url_list *urls = &config->initial_members[i].peer_urls;
-        raft_ids_add(ids,
-                     ids_member(bootstrap_url_texts(site->arena, urls), urls->count, config->initial_cluster_token));
+        founders[i] = ids_member(bootstrap_url_texts(site->arena, urls), urls->count, config->initial_cluster_token);
     }
-    const uint64_t founded_as = ids_cluster(ids->ids, ids->count);
-    for (size_t i = 0; i < site->old.ids.count; i++) {
-        raft_ids_add(ids, site->old.ids.ids[i]);
-    }
-    for (size_t i = 0; i < site->survey.member_count; i++) {
-        raft_ids_add(ids, site->survey.members[i].id);
-    }
-    return site->survey.cluster_id != 0         ? site->survey.cluster_id
+    return site->found.survey.cluster_id != 0   ? site->found.survey.cluster_id
            : site->old.cluster_id != 0          ? site->old.cluster_id
            : site_is_in_backup(site, t->backup) ? t->backup->cluster_id
-                                                : founded_as;
+                                                : ids_cluster(founders, config->initial_member_count);
 }
 
 void takeover_note_backups(struct takeover *t, const struct backup_catalog *catalog)
@@ -190,8 +137,9 @@ void takeover_note_backups(struct takeover *t, const struct backup_catalog *cata
 static uint64_t choose_bump(const struct site *site, const struct takeover *t)
 {
     int64_t highest = site->old.revision > t->highest_revision ? site->old.revision : t->highest_revision;
-    for (size_t i = 0; i < site->reply_count; i++) {
-        highest = site->replies[i].status.revision > highest ? site->replies[i].status.revision : highest;
+    for (size_t i = 0; i < site->found.reply_count; i++) {
+        const int64_t revision = site->found.replies[i].status.revision;
+        highest = revision > highest ? revision : highest;
     }
     const int64_t by_clock = snapshot_restore_clock_revision(time(NULL)) - t->revision;
     const uint64_t by_data = backup_bump_above(highest, t->revision, SNAPSHOT_RESTORE_BUMP_AUTO);
@@ -215,8 +163,9 @@ const char *takeover_interruption(const struct site *site)
         error =
             arena_printf(site->arena,
                          "an earlier run was interrupted after it had moved this member's data to %s. To continue with "
-                         "that data, run `kedgeutl restore %s`. To restore a backup instead, name the destination",
-                         old_dir, old_dir);
+                         "that data, run `kedgeutl restore --require-majority%s %s`. To restore a backup instead, name "
+                         "the destination",
+                         old_dir, site->config_flags, old_dir);
     }
     globfree(&found);
     return error;
@@ -251,6 +200,14 @@ static const char *restore(struct site *site, struct takeover *t, const struct s
         result == SNAPSHOT_DONE ? NULL : arena_printf(site->arena, "%s", snapshot_restore_reason(restore));
     t->result = *snapshot_restore_result(restore);
     t->corrupt = result == ERR_CORRUPT_DATA;
+    t->others = t->other_urls = "";
+    for (size_t i = 0; i < t->result.member_count; i++) {
+        const struct snapshot_restore_member *member = &t->result.members[i];
+        if (strcmp(member->name, config->name) != 0) {
+            t->others = append_name(site, t->others, member->name);
+            t->other_urls = append_name(site, t->other_urls, member->peer_urls[0]);
+        }
+    }
     snapshot_restore_free(restore);
     return error;
 }
@@ -258,10 +215,12 @@ static const char *restore(struct site *site, struct takeover *t, const struct s
 const char *takeover_run(struct site *site, struct takeover *t)
 {
     struct snapshot_restore_config config = t->source;
-    struct raft_ids ids = {0};
-    struct snapshot_takeover takeover = {.cluster_id = collect_ids(site, t, &ids)};
-    takeover.old_ids = ids.ids;
-    takeover.old_id_count = ids.count;
+    const struct snapshot_takeover takeover = {
+        .cluster_id = choose_cluster_id(site, t),
+        .command_ms = site->command_ms,
+        .term = takeover_term(&site->found, site->command_ms),
+        .history = t->requires_majority ? random_entropy() | UINT64_C(1) << 63 : 0,
+        .completes_members = site->found.members_from_flags && t->requires_majority};
     config.takeover = &takeover;
     config.map_file = true;
     config.bump_revision = choose_bump(site, t);
@@ -272,39 +231,61 @@ const char *takeover_run(struct site *site, struct takeover *t)
     config.token = arena_printf(site->arena, "%016" PRIx64, random_entropy()); /* so that no member ID is used twice */
     choose_members(site, t, &config);
     const char *error = restore(site, t, &config), *old_dir = aside_path(site, config.aside);
-    free(ids.ids);
     t->old_dir = access(old_dir, F_OK) == 0 ? old_dir : NULL;
     return error == NULL || t->old_dir == NULL
                ? error
                : arena_printf(site->arena, "%s. The old data has moved to %s", error, old_dir);
 }
 
-/* A host that is lost times out too, so this is no reason to refuse. Nothing is lost until the restored member starts. */
-static void warn_of_unreachable_quorum(const struct site *site)
+/* --- the report --------------------------------------------------------------------------------------------------- */
+
+static void print_dropped_writes(const struct site *site, const struct takeover *t)
 {
-    size_t count, voters = 0, may_run = 0;
-    const struct kv_member *members = site_members(site, &count);
-    const char *names = "";
-    for (size_t i = 0; i < count; i++) {
-        const struct kv_member *member = &members[i];
-        const struct survey_reply *reply = site_reply_of(site, member);
-        voters += !member->learner;
-        if (reply != NULL && !member->learner && !site_is_self(site, member)) {
-            may_run += reply->failure == NULL || reply->untrusted || reply->timed_out;
-            names = reply->timed_out ? append_name(site, names, member->name) : names;
+    const struct takeover_site *found = &site->found;
+    printf("This %s the writes that revision %" PRId64
+           " lacks, up to %s. A member with a later write keeps its data.\n",
+           t->source.dry_run ? "would drop" : "drops", t->result.source_revision,
+           backup_time_text(site->arena, site->command_ms / 1000));
+    for (const struct kv_member *member = found->members; member < found->members + found->member_count; member++) {
+        const struct survey_reply *reply = takeover_site_reply(found, member);
+        if (!site->running && reply != NULL && reply->failure == NULL &&
+            reply->status.revision > t->result.source_revision) {
+            printf("%s is running, and has later writes, up to revision %" PRId64
+                   ". To keep them, do not start %s, and run "
+                   "`kedgeutl recover` on that member's host.\n",
+                   printable(site->arena, member->name), reply->status.revision, site->config.name);
         }
     }
-    if (*names != '\0' && may_run > voters / 2) {
-        printf("Warning: connections to %s timed out. Members that are only paused or cut off can still form a quorum "
-               "and acknowledge writes, which they give up when they join. Make sure that they are down before you "
-               "start %s.\n",
-               names, site->config.name);
+}
+
+/* A host that is lost is silent too, so this is no reason to refuse. */
+static void print_assumption(const struct site *site)
+{
+    const struct takeover_site *found = &site->found;
+    const char *silent = "", *timed_out = "";
+    size_t timeouts = 0;
+    for (const struct kv_member *member = found->members; member < found->members + found->member_count; member++) {
+        const struct survey_reply *reply = takeover_site_reply(found, member);
+        if (reply != NULL && reply->failure != NULL && !member->learner && !takeover_site_is_self(found, member)) {
+            silent = append_name(site, silent, member->name);
+            timed_out = reply->timed_out ? append_name(site, timed_out, member->name) : timed_out;
+            timeouts += reply->timed_out;
+        }
+    }
+    if (timeouts > found->member_count / 2) {
+        printf("Warning: connections to %s timed out, so they may be only paused or cut off.\n", timed_out);
+    }
+    if (*silent != '\0') {
+        printf("This assumes that the members that do not respond are down (%s). If they have a quorum, the cluster "
+               "splits, and you must choose a side.\n",
+               silent);
     }
 }
 
 void takeover_print_next_steps(const struct site *site, const struct takeover *t)
 {
     const bool is_dry = t->source.dry_run;
+    print_dropped_writes(site, t);
     printf("Revisions %s at %" PRId64 ", so that clients list everything again.\n",
            is_dry ? "would continue" : "continue", t->result.revision);
     if (is_dry) {
@@ -314,20 +295,26 @@ void takeover_print_next_steps(const struct site *site, const struct takeover *t
     if (t->old_dir != NULL) {
         printf("The old data is in %s.\n", t->old_dir);
     }
-    warn_of_unreachable_quorum(site);
-    printf("Next, start %s. It serves at once.\n", site->config.name);
+    if (t->requires_majority && t->result.member_count > 1) {
+        printf("Next, start %s. It serves once %zu of the %zu members run.\n", site->config.name,
+               t->result.member_count / 2 + 1, t->result.member_count);
+    } else {
+        print_assumption(site);
+        printf("Next, start %s. It serves at once.\n", site->config.name);
+    }
     if (*t->others != '\0') {
-        printf(
-            "Then start %s, without running this command there. Each sets its old data aside, joins, and becomes a "
-            "voter after about ten seconds.\nKeep %s running until they have joined. Without it, they can resume the "
-            "old cluster.\nIf one of them will not return, run `kedgectl member remove NAME`.\n",
-            t->others, site->config.name);
+        printf("Then start %s, without running this command there. Each sets its old data aside, and joins.\n"
+               "They are expected at %s.\n"
+               "Once the cluster serves, use `kedgectl member update` for one that has moved, and `kedgectl member "
+               "remove` for one that "
+               "will not return.\n",
+               t->others, t->other_urls);
     }
     if (*t->left_out != '\0') {
         printf("Left out, because it had not finished joining: %s. Run `kedgectl member add` for it again.\n",
                t->left_out);
     }
-    if (site->old.member_count == 0 && site->survey.self == NULL) {
+    if (site->found.members_from_flags && t->result.member_count == site->found.member_count) {
         printf("The members are those of initial-cluster, because the old data does not list them. Add any later "
                "member again.\n");
     }

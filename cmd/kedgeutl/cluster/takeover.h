@@ -12,11 +12,13 @@ struct takeover {
     const struct backup_manifest *backup;  /* NULL if the source has no manifest */
     int64_t revision;                      /* of the source, or a lower one; 0 = unknown */
     int64_t highest_revision;              /* from takeover_note_backups */
+    bool requires_majority;
 
     struct snapshot_restore_result result;
-    bool corrupt;         /* the error is the source's */
-    const char *old_dir;  /* where the old data is now; NULL if there was none */
-    const char *others;   /* the names of the members that must join; "" if there are none */
+    bool corrupt;        /* the error is the source's */
+    const char *old_dir; /* where the old data is now; NULL if there was none */
+    const char *others;  /* the names of the members that must join; "" if there are none */
+    const char *other_urls;
     const char *left_out; /* the peer URLs of the members that had not finished joining; "" if there are none */
 };
 

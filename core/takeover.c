@@ -1,0 +1,273 @@
+/* Decides whether a member joins a restored cluster, and whether its own restore still counts. */
+#include "core/takeover.h"
+
+#include "base/canary.h"
+#include "base/text/escape.h"
+
+#define MAX_AGE_MS (INT64_MAX >> 2)
+
+#define each_peer(peer, f)                                                                                             \
+    for (const struct takeover_party *peer = (f)->peers; peer < (f)->peers + (f)->peer_count; peer++)
+
+static const Kedgepb__Standing *standing(const struct takeover_party *party)
+{
+    return party->said->standing;
+}
+
+static bool leads_others(const struct takeover_party *party)
+{
+    return standing(party)->has_quorum && party->said->voters > 1;
+}
+
+static bool same_history(const struct takeover_party *a, const struct takeover_party *b)
+{
+    return a->said == b->said || (a->said->id != 0 && a->said->id == b->said->id);
+}
+
+static bool lists(const struct takeover_party *lister, const struct takeover_party *member)
+{
+    return takeover_place(lister->said, member->said) != KEDGEPB__STANDING__PLACE__UNLISTED;
+}
+
+/* An unrelated cluster may have taken over one of the addresses. */
+static bool is_related(const struct takeover_party *peer, const struct takeover_party *own)
+{
+    return lists(peer, own) || standing(peer)->cluster_id == standing(own)->cluster_id;
+}
+
+/* --- times -------------------------------------------------------------------------------------------------------- */
+
+static bool is_age(bool is_set, int64_t age_ms)
+{
+    return is_set && age_ms > -MAX_AGE_MS && age_ms < MAX_AGE_MS;
+}
+
+int64_t takeover_command_ms(const struct takeover_party *party)
+{
+    const int64_t age_ms = standing(party)->command_age_ms;
+    return is_age(standing(party)->has_command_age, age_ms) && age_ms >= 0 && age_ms < party->from_ms
+               ? party->from_ms - age_ms
+               : 0;
+}
+
+int64_t takeover_write_ms(const struct takeover_party *party)
+{
+    const Kedgepb__Standing *said = party->said != NULL ? standing(party) : NULL;
+    return said != NULL && !said->empty && is_age(said->has_write_age, said->write_age_ms)
+               ? party->from_ms - said->write_age_ms
+               : 0;
+}
+
+/* OBJECTION_NONE if the writer's last write certainly came before the restore's command. */
+static enum takeover_objection compare_ages(const struct takeover_party *writer, const struct takeover_party *restore)
+{
+    const int64_t write_ms = takeover_write_ms(writer), command_ms = takeover_command_ms(restore);
+    if (standing(writer)->empty || CANARY(JOIN_DROPS_NEWER_WRITES)) {
+        return OBJECTION_NONE;
+    }
+    if (write_ms == 0 || command_ms == 0) {
+        return OBJECTION_UNKNOWN_AGE;
+    }
+    if (write_ms + (writer->until_ms - writer->from_ms) < command_ms) {
+        return OBJECTION_NONE;
+    }
+    return write_ms > command_ms + (restore->until_ms - restore->from_ms) ? OBJECTION_LATER_WRITES : OBJECTION_UNSURE;
+}
+
+/* What shows that the peer's cluster has moved on since the restore, if anything does. */
+static enum takeover_objection has_moved_on(const struct takeover_party *peer, const struct takeover_party *restore)
+{
+    if (!standing(peer)->pending && compare_ages(peer, restore) == OBJECTION_LATER_WRITES) {
+        return OBJECTION_LATER_WRITES;
+    }
+    return standing(peer)->has_quorum ? OBJECTION_LEADER : OBJECTION_NONE;
+}
+
+/* --- two restores ------------------------------------------------------------------------------------------------- */
+
+/* Whether a pending restore gives way to another one. It has acknowledged nothing, so only the operator's intent is at
+ * stake: a restore of other data is not dropped for an earlier one. */
+static bool gives_way(const struct takeover_party *pending, const struct takeover_party *other, bool running)
+{
+    const Kedgepb__Standing *own = standing(pending), *theirs = standing(other);
+    const bool same_source = own->source == theirs->source;
+    if (!theirs->pending || (theirs->has_quorum && !own->has_quorum)) {
+        return compare_ages(pending, other) == OBJECTION_NONE ||
+               (same_source && has_moved_on(other, pending) != OBJECTION_NONE);
+    }
+    return same_source &&
+           (!running || (own->has_quorum == theirs->has_quorum && other->said->member_id < pending->said->member_id));
+}
+
+/* --- joining ------------------------------------------------------------------------------------------------------ */
+
+static struct takeover_verdict object(const struct takeover_party *restore, enum takeover_objection objection,
+                                      const char *subject)
+{
+    const enum takeover_outcome outcome = objection == OBJECTION_NONE     ? TAKEOVER_JOIN
+                                          : objection == OBJECTION_UNSURE ? TAKEOVER_UNSURE
+                                                                          : TAKEOVER_DECLINE;
+    return (struct takeover_verdict){outcome, restore, objection, subject};
+}
+
+/* The name of one of this member's voters that the restore lacks, or NULL. */
+static const char *missing_voter(const Kedgepb__History *own, const Kedgepb__History *restore)
+{
+    for (size_t i = 0; i < own->n_members; i++) {
+        bool found = own->standing->places[i] != KEDGEPB__STANDING__PLACE__VOTER;
+        for (size_t k = 0; k < restore->n_members && k < restore->standing->n_addresses; k++) {
+            found |= strcmp(own->members[i], restore->members[k]) == 0 ||
+                     own->standing->addresses[i] == restore->standing->addresses[k];
+        }
+        if (!found) {
+            return own->members[i];
+        }
+    }
+    return NULL;
+}
+
+static struct takeover_verdict own_objection(const struct takeover_facts *f, const struct takeover_party *restore)
+{
+    const Kedgepb__History *own = f->own.said;
+    if (own->standing->pending && !f->overtaken) {
+        return object(restore, gives_way(&f->own, restore, f->running) ? OBJECTION_NONE : OBJECTION_OTHER_RESTORE,
+                      own->name);
+    }
+    if (own->has_leader) {
+        return object(restore, CANARY(RESTORE_STOPS_QUORUM) ? OBJECTION_NONE : OBJECTION_LEADER, own->name);
+    }
+    const enum takeover_objection by_age = compare_ages(&f->own, restore);
+    if (by_age != OBJECTION_NONE || own->standing->empty || own->standing->pending || !standing(restore)->pending ||
+        restore->said->voters == 1) {
+        return object(restore, by_age, own->name);
+    }
+    /* The command may have run on an empty host, which could only guess these two. */
+    const char *missing = missing_voter(own, restore->said);
+    if (missing != NULL) {
+        return object(restore, OBJECTION_OTHER_VOTERS, missing);
+    }
+    return object(restore, own->revision > restore->said->revision ? OBJECTION_LOWER_REVISION : OBJECTION_NONE,
+                  own->name);
+}
+
+/* A member with nothing to lose must not complete a majority against one that has. */
+static enum takeover_objection peer_objection(const struct takeover_facts *f, const struct takeover_party *peer,
+                                              const struct takeover_party *restore)
+{
+    if (same_history(peer, restore) || standing(peer)->empty || !is_related(peer, &f->own)) {
+        return OBJECTION_NONE;
+    }
+    if (leads_others(restore) && !standing(restore)->pending) {
+        return leads_others(peer) ? OBJECTION_LEADER : OBJECTION_NONE;
+    }
+    if (standing(peer)->pending) {
+        return gives_way(peer, restore, true) ? OBJECTION_NONE : OBJECTION_OTHER_RESTORE;
+    }
+    return has_moved_on(peer, restore);
+}
+
+static struct takeover_verdict consider(const struct takeover_facts *f, const struct takeover_party *restore)
+{
+    struct takeover_verdict verdict = own_objection(f, restore);
+    each_peer(peer, f)
+    {
+        const enum takeover_objection objection = peer_objection(f, peer, restore);
+        if (verdict.outcome != TAKEOVER_DECLINE && objection != OBJECTION_NONE) {
+            verdict = object(restore, objection, peer->said->name);
+        }
+    }
+    /* The only voter learns its history with its first entry. */
+    return verdict.outcome == TAKEOVER_JOIN && restore->said->id == 0
+               ? object(restore, OBJECTION_UNSURE, f->own.said->name)
+               : verdict;
+}
+
+static struct takeover_verdict best_offer(const struct takeover_facts *f)
+{
+    struct takeover_verdict best = {0};
+    each_peer(peer, f)
+    {
+        if (!same_history(peer, &f->own) &&
+            takeover_place(peer->said, f->own.said) == KEDGEPB__STANDING__PLACE__EXPECTED) {
+            const struct takeover_verdict verdict = consider(f, peer);
+            best = best.outcome == TAKEOVER_NONE || verdict.outcome < best.outcome ? verdict : best;
+        }
+    }
+    return best;
+}
+
+/* --- stopping ----------------------------------------------------------------------------------------------------- */
+
+static enum takeover_objection overtakes(const struct takeover_facts *f, const struct takeover_party *peer)
+{
+    if (standing(&f->own)->pending && !leads_others(&f->own)) {
+        const bool are_equals = standing(peer)->pending && standing(&f->own)->has_quorum && !leads_others(peer);
+        return are_equals ? OBJECTION_NONE : has_moved_on(peer, &f->own);
+    }
+    return f->alone && leads_others(peer) && lists(peer, &f->own) ? OBJECTION_LEADER : OBJECTION_NONE;
+}
+
+static bool dismisses(const struct takeover_facts *f, const struct takeover_party *peer)
+{
+    const Kedgepb__Standing__Place place = takeover_place(peer->said, f->own.said);
+    return place != KEDGEPB__STANDING__PLACE__EXPECTED && place != KEDGEPB__STANDING__PLACE__ADDED &&
+           standing(peer)->has_quorum && takeover_command_ms(peer) != 0 && f->own.said->id != 0 &&
+           !standing(&f->own)->empty && consider(f, peer).outcome == TAKEOVER_JOIN;
+}
+
+static struct takeover_verdict reason_to_stop(const struct takeover_facts *f)
+{
+    struct takeover_verdict verdict = {0};
+    const bool pending = standing(&f->own)->pending;
+    each_peer(peer, f)
+    {
+        /* Law 12: a member that the operator has removed since the restore has no claim. */
+        const bool was_removed = f->alone && f->with_others && !pending && !lists(&f->own, peer);
+        if (same_history(peer, &f->own) || standing(peer)->empty || !is_related(peer, &f->own) || was_removed) {
+            continue;
+        }
+        if (overtakes(f, peer) != OBJECTION_NONE) {
+            return (struct takeover_verdict){TAKEOVER_OVERTAKEN, NULL, overtakes(f, peer), peer->said->name};
+        }
+        if (f->alone && !f->running && lists(peer, &f->own) &&
+            (standing(peer)->pending ? pending : standing(peer)->has_quorum)) {
+            verdict = (struct takeover_verdict){TAKEOVER_RIVAL, NULL, OBJECTION_OTHER_RESTORE, peer->said->name};
+        } else if (dismisses(f, peer)) {
+            verdict = (struct takeover_verdict){.outcome = TAKEOVER_DISMISSED, .restore = peer};
+        }
+    }
+    return verdict;
+}
+
+struct takeover_verdict takeover_decide(const struct takeover_facts *f)
+{
+    const struct takeover_verdict offer = best_offer(f), stop = reason_to_stop(f);
+    return offer.outcome == TAKEOVER_JOIN || stop.outcome == TAKEOVER_NONE ? offer : stop;
+}
+
+/* --- explaining --------------------------------------------------------------------------------------------------- */
+
+static const char *printable(struct arena *arena, const char *name)
+{
+    enum { BYTES = 200 };
+    return escape_text_into(arena_alloc(arena, BYTES), BYTES, bytes_str(name));
+}
+
+const char *takeover_explain(const struct takeover_verdict *verdict, struct arena *arena)
+{
+    static const char *const predicates[] = {
+        [OBJECTION_UNSURE] = "cannot tell yet whether its last write came before the restore",
+        [OBJECTION_LEADER] = "serves in a cluster with other data",
+        [OBJECTION_LATER_WRITES] = "has writes from after the restore",
+        [OBJECTION_UNKNOWN_AGE] = "cannot tell whether its last write came before the restore",
+        [OBJECTION_OTHER_RESTORE] = "has another restore",
+        [OBJECTION_OTHER_VOTERS] = "is a voter of the old cluster, and the restore does not list it",
+        [OBJECTION_LOWER_REVISION] = "has a higher revision than the restore",
+    };
+    const char *restored = verdict->restore != NULL ? printable(arena, verdict->restore->said->name) : "this member";
+    if (verdict->objection == OBJECTION_NONE) {
+        return arena_printf(arena, "%s serves a later restore, which does not expect this member", restored);
+    }
+    return arena_printf(arena, "%s was restored, but %s %s", restored, printable(arena, verdict->subject),
+                        predicates[verdict->objection]);
+}

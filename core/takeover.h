@@ -1,0 +1,106 @@
+/* The rules by which a cluster from `kedgeutl restore` or `recover` takes the place of the old one
+ * (docs/internals/backup-and-restore.md; chaos/model checks them).
+ *
+ *   1. The member that would lose data decides. It joins only if it reaches no leader of its own history, and its last
+ *      client write is older than the command.
+ *   2. One member never stops a quorum.
+ *   3. A restore that the cluster has overtaken stays overtaken.
+ *   4. With --require-majority, every member is restored as a voter, so Raft itself waits for a majority.
+ *
+ * Members exchange ages instead of times, so the offsets of their clocks cancel. The start procedure decides with all
+ * that its survey has found. A running member decides with each peer that it refuses, but only whether to restart.
+ *
+ * Any thread. Nothing here does I/O. */
+#ifndef CORE_TAKEOVER_H
+#define CORE_TAKEOVER_H
+
+#include "kv/kv.h"
+#include "kv/lineage.pb-c.h"
+#include "raft/types.h"
+
+/* What a member knows besides its database. Times are by its own clock, and 0 means unknown. */
+struct takeover_state {
+    uint64_t address; /* takeover_address of its configured peer URLs */
+    int64_t write_ms; /* of the last client write in its log; equals command_ms until there is one */
+    int64_t command_ms;
+    uint64_t source;
+    bool with_others;  /* the command expected other members */
+    bool reconsidered; /* this run follows a restart for a conflict, which has changed nothing */
+};
+
+uint64_t takeover_address(const char *const *peer_urls, size_t count);
+/* Whether a restore must not drop this entry. Elections, lease expiry, compactions and alarms do not count. */
+bool takeover_is_client_write(const struct raft_entry *entry);
+/* Whether the member belongs to a restored cluster, and has yet to see a majority of it. */
+bool takeover_awaits_majority(const struct takeover_state *state, const struct kv *kv);
+
+/* --- descriptions ------------------------------------------------------------------------------------------------- */
+
+/* A member's name, or its ID if it has no name that fits into a description. */
+char *takeover_name(const char *name, uint64_t id, struct arena *arena);
+/* restored: the member's history began with a takeover. */
+Kedgepb__Standing__Place takeover_place_of(const struct kv_member *member, bool restored);
+/* A description that has only a member list. */
+Kedgepb__History *takeover_describe_members(const struct kv_member *members, size_t count, bool restored,
+                                            struct arena *arena);
+/* Describes all that a member's files say. The caller adds its IDs and its leader. kv may be NULL. */
+Kedgepb__History *takeover_describe(const struct takeover_state *state, const struct kv *kv, int64_t wall_ms,
+                                    struct arena *arena);
+/* The place that the lister's cluster has for the member's host. */
+Kedgepb__Standing__Place takeover_place(const Kedgepb__History *lister, const Kedgepb__History *member);
+
+/* --- the decision ------------------------------------------------------------------------------------------------- */
+
+/* A description with a standing. It was made between these two times, by the clock of the member that decides. */
+struct takeover_party {
+    const Kedgepb__History *said;
+    int64_t from_ms, until_ms;
+};
+
+struct takeover_facts {
+    struct takeover_party own;
+    bool running;
+    bool alone;       /* it is the only voter of a restored cluster */
+    bool with_others; /* as in takeover_state */
+    bool overtaken;
+    const struct takeover_party *peers;
+    size_t peer_count;
+};
+
+enum takeover_outcome {
+    TAKEOVER_NONE,
+    TAKEOVER_JOIN,
+    TAKEOVER_UNSURE,    /* ask again */
+    TAKEOVER_DECLINE,   /* a restore expects this member, which must not join it */
+    TAKEOVER_OVERTAKEN, /* this member's restore must never serve again */
+    TAKEOVER_RIVAL,     /* this only voter must not start next to another one */
+    TAKEOVER_DISMISSED, /* a later restore serves, and has no place for this member */
+};
+
+enum takeover_objection {
+    OBJECTION_NONE,
+    OBJECTION_UNSURE,
+    OBJECTION_LEADER,
+    OBJECTION_LATER_WRITES,
+    OBJECTION_UNKNOWN_AGE,
+    OBJECTION_OTHER_RESTORE,
+    OBJECTION_OTHER_VOTERS,
+    OBJECTION_LOWER_REVISION,
+};
+
+struct takeover_verdict {
+    enum takeover_outcome outcome;
+    const struct takeover_party *restore; /* a member of the restore in question; NULL for this member's own */
+    enum takeover_objection objection;
+    const char *subject; /* the name of the member that the objection is about */
+};
+
+struct takeover_verdict takeover_decide(const struct takeover_facts *facts);
+/* The earliest time at which the party's command can have run; 0 = unknown. */
+int64_t takeover_command_ms(const struct takeover_party *party);
+/* The same for its last write. The party may lack a description. */
+int64_t takeover_write_ms(const struct takeover_party *party);
+/* Why the verdict is not to join: one sentence without a full stop. */
+const char *takeover_explain(const struct takeover_verdict *verdict, struct arena *arena);
+
+#endif
