@@ -75,6 +75,9 @@ static uint64_t own_address(const struct url_list *urls)
 
 static int64_t write_time(const struct start *start)
 {
+    if (start->facts.files.damage == START_WAL_OLD) {
+        return 0; /* the database has later writes than this WAL knows */
+    }
     const int64_t recorded_ms = start->wal != NULL ? wal_write_time(start->wal)
                                 : start->salvaged  ? start->salvage.write_ms
                                                    : 0;
