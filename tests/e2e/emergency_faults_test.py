@@ -69,7 +69,7 @@ def test_every_disk_is_lost(cluster, m1, *_):
     cluster.kill()
     for host in cluster.hosts:
         shutil.rmtree(host.data)
-    refused(m1, "run `kedgeutl restore`", "recover")
+    refused(m1, "run `kedgeutl restore --require-majority`", "recover")
     done(m1, "restore", f"--identity={cluster.key}")
     supervise(cluster, ["a", "b"])
 
@@ -84,9 +84,11 @@ def test_the_others_start_first_and_the_restored_database_was_corrupt(cluster, m
     cluster.put("old")
     m1.begin()
     check_equal("the exit status of the restored member", m1.process.wait(60), 1)
-    check("stop them, and start this member before them" in m1.output(), m1.output())
+    check("has writes from after the restore" in m1.output(), m1.output())
     check_equal("the old cluster's keys", cluster.keys(m2), ["a", "old"])
     cluster.kill()
+    refused(m1, "have moved on without it", "recover")
+    done(m1, "restore", m1.data)
     cluster.start(m1)
     supervise(cluster, ["a"])
 
@@ -119,7 +121,7 @@ def test_recover_does_not_call_backups_of_two_lineages_unreadable(cluster, m1, _
     cluster.back_up()
     cluster.kill()
     shutil.rmtree(m3.data)
-    refused(m3, "`kedgeutl restore --lineage`", "recover", "--dry-run")
+    refused(m3, "`kedgeutl restore --require-majority --lineage`", "recover", "--dry-run")
 
 
 @with_cluster()
@@ -162,9 +164,7 @@ def test_a_member_that_was_joining_an_abandoned_recovery_joins_the_later_one(clu
     m3.begin()
     done(m2, "recover", "--force")
     cluster.start(m2)
-    wait_for("advice in the log of m3", lambda: "restart this member" in m3.output(1000), seconds=20)
-    m3.stop()
-    cluster.start(m3)
+    m3.wait_ready()
     check_equal("the keys of m3", cluster.keys(m3), ["a"])
 
 

@@ -143,7 +143,7 @@ def test_the_undo_on_a_member_that_was_behind_keeps_the_later_writes(cluster, m1
     command = shlex.split(out.split("instead: kedgeutl ")[1].splitlines()[0].replace("KEY_FILE", cluster.key))
     result = run(KEDGEUTL, *command)
     check_equal(f"the undo: {result}", result.status, 0)
-    cluster.start(m1)
+    cluster.start(m1, cluster.hosts[1])
     check_equal("the keys", cluster.keys(m1), ["a", "b", "c"])
 
 

@@ -86,7 +86,7 @@ def test_the_printed_command_undoes_a_restore(cluster):
     cluster.kill()
     result = run(KEDGEUTL, *cluster.undo)
     check_equal(f"the undo: {result}", result.status, 0)
-    cluster.start(m1)
+    cluster.start(m1, cluster.hosts[1])
     check_equal("the keys", cluster.keys(m1), ["bad", "good"])
     check(cluster.put("again") > cluster.backed_up, "a revision of the backups was used twice")
 

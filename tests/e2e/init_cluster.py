@@ -8,7 +8,7 @@ from pathlib import Path
 
 from member import Member
 from ports import free_port
-from programs import KEDGE, KEDGECTL, KEDGEUTL, environment, run
+from programs import KEDGECTL, KEDGEUTL, environment, run
 from tally import check_equal, wait_for
 
 
@@ -21,7 +21,7 @@ class Host(Member):
         self.pages = f"http://127.0.0.1:{free_port()}"
 
     def begin(self):
-        self.process = subprocess.Popen([KEDGE, "--config-file", self.config], stdout=self.log, stderr=self.log, env=environment(**self.environment))
+        self.process = subprocess.Popen([self.program, "--config-file", self.config], stdout=self.log, stderr=self.log, env=environment(**self.environment))
 
     def tool(self, *arguments, **how):
         return run(KEDGEUTL, *arguments, f"--config-file={self.config}", **how)

@@ -104,6 +104,7 @@ static const struct peer_events events = {
     .snapshot_reported = on_reported,
     .removed = on_removed,
     .was_removed = was_removed,
+    .stops_other_history = was_removed,
     .describe = describe,
     .conflict = on_conflict,
     .snapshot_begin = on_snapshot,

@@ -184,7 +184,7 @@ static bool meet(int64_t later_s)
     other->start += later_s;
     other->peer_urls = "http://other:2380";
     c.beds[0].env.damaged = damaged;
-    return core_history_conflict(c.beds[0].core, other);
+    return (core_history_conflict(c.beds[0].core, other, &arena).flags & CORE_CONFLICT_NEW) != 0;
 }
 
 static size_t conflicts(void)
@@ -241,10 +241,10 @@ static void test_a_lone_bootstrap_yields_to_data_without_a_start_time(void **sta
     Kedgepb__History *other = core_history_describe(c.beds[0].core, &arena);
     other->id++;
     other->start = 0;
-    core_history_conflict(c.beds[0].core, other);
+    core_history_conflict(c.beds[0].core, other, &arena);
     assert_int_equal(losses, 0);
     other->revision = 9;
-    core_history_conflict(c.beds[0].core, other);
+    core_history_conflict(c.beds[0].core, other, &arena);
     assert_int_equal(losses, 1);
 }
 
@@ -258,6 +258,25 @@ static void test_a_lone_member_of_another_origin_never_yields(void **state)
     meet(-10);
     assert_int_equal(losses, 0);
     assert_int_equal(conflicts(), 1);
+}
+
+static void test_a_snapshot_that_was_restored_alone_yields_to_a_quorum_that_lists_it(void **state)
+{
+    (void)state;
+    start(1);
+    ((struct kv_lineage *)core_lineage(c.beds[0].core))->origin = KV_LINEAGE_RESTORE;
+    c.beds[0].env.damaged = damaged;
+    Kedgepb__History *other = core_history_describe(c.beds[0].core, &arena);
+    other->id++;
+    other->voters = 3;
+    core_history_conflict(c.beds[0].core, other, &arena);
+    other->standing->addresses[0] = other->standing->address;
+    other->standing->has_quorum = false;
+    core_history_conflict(c.beds[0].core, other, &arena);
+    assert_int_equal(losses, 0);
+    other->standing->has_quorum = true;
+    core_history_conflict(c.beds[0].core, other, &arena);
+    assert_int_equal(losses, 1);
 }
 
 static int tear_down(void **state)
@@ -286,6 +305,7 @@ int main(void)
         TEST(test_a_lone_bootstrap_yields_only_to_an_older_history),
         TEST(test_a_lone_bootstrap_yields_to_data_without_a_start_time),
         TEST(test_a_lone_member_of_another_origin_never_yields),
+        TEST(test_a_snapshot_that_was_restored_alone_yields_to_a_quorum_that_lists_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -206,6 +206,18 @@ static void give_history(size_t index, uint64_t id, enum kv_lineage_origin origi
     history->client_url = arena_printf(&arena, "http://%s:2379", names[index]);
 }
 
+static void wait_after_restore(void)
+{
+    static Kedgepb__Standing standing = KEDGEPB__STANDING__INIT;
+    standing.pending = true;
+    standing.restored_revision = 4;
+    give_history(A, 2, KV_LINEAGE_RESTORE, 0, 3);
+    m[A].history.standing = &standing;
+    m[A].vitals.leader = 0;
+    lose(B, CAUSE(NOT_LISTENING));
+    lose(C, CAUSE(NOT_LISTENING));
+}
+
 /* a and b have bootstrapped again, and c has the data. */
 static void split_histories(void)
 {
@@ -264,6 +276,9 @@ static const char *cause_connectivity(enum finding_kind kind)
         return "critical/cba History 1 runs on c, was bootstrapped at 2026-12-23T15:43:32Z, and has at least 30 keys "
                "at "
                "revision 31 (members: a, b, c). History 2 runs on b and a, was bootstrapped at 2026-12-24T15:43:32Z";
+    case FINDING_RESTORE_WAITING:
+        wait_after_restore();
+        return "critical/a a was restored to revision 4, and waits until 2 of the 3 members run.";
     case FINDING_NO_LEADER:
         lose(B, CAUSE(NOT_LISTENING));
         lose(C, CAUSE(NOT_LISTENING));
@@ -825,6 +840,8 @@ static void test_gates(void **state)
     m[A].certificate[LEAF].not_after = NOW - DAY;
     expect_gates(false, A, true, "b and c would remain");
     expect_gates(true, E, false, "no member");
+    m[C].vitals.promoting = true;
+    expect_gates(false, E, false, "no member");
     lose(C, CAUSE(NOT_LISTENING));
     expect_gates(false, A, false, "1 would remain: c is not answering");
     lose(C, CAUSE(NOT_LISTENING));

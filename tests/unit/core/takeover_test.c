@@ -1,0 +1,196 @@
+/* The rules of a restore, as a table of what the members say. */
+#include "base/pb/pb.h"
+#include "core/takeover.h"
+#include "kv/raft_internal.pb-c.h"
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define NOW_MS INT64_C(1800000000000)
+enum { COMMAND_AGE_MS = 5000, BEFORE_MS = 6000, AFTER_MS = 4000, RESPONSE_MS = 100 };
+
+static struct arena arena;
+
+static char *urls[] = {"http://m0:2380", "http://m1:2380", "http://m2:2380"};
+static char *names[] = {"m0", "m1", "m2"};
+
+static Kedgepb__History *describe(unsigned slot, uint64_t history, bool restored, int64_t write_age_ms)
+{
+    struct kv_member members[3];
+    for (unsigned i = 0; i < 3; i++) {
+        members[i] = (struct kv_member){.id = i + 1, .name = names[i], .peer_urls = &urls[i], .peer_url_count = 1};
+    }
+    Kedgepb__History *said = takeover_describe_members(members, 3, restored, &arena);
+    said->id = history;
+    said->member_id = slot + 1;
+    said->name = names[slot];
+    said->standing->address = said->standing->addresses[slot];
+    said->standing->has_write_age = true;
+    said->standing->write_age_ms = write_age_ms;
+    return said;
+}
+
+static Kedgepb__History *old(unsigned slot, int64_t write_age_ms)
+{
+    return describe(slot, 1, false, write_age_ms);
+}
+
+static Kedgepb__History *restored(unsigned slot)
+{
+    Kedgepb__History *said = describe(slot, 10 + slot, true, COMMAND_AGE_MS);
+    said->standing->pending = said->standing->has_command_age = true;
+    said->standing->command_age_ms = COMMAND_AGE_MS;
+    return said;
+}
+
+static Kedgepb__History *serving(Kedgepb__History *said)
+{
+    said->has_leader = said->standing->has_quorum = true;
+    return said;
+}
+
+static struct takeover_verdict decide(bool running, const Kedgepb__History *own, const Kedgepb__History *a,
+                                      const Kedgepb__History *b)
+{
+    static struct takeover_party peers[2];
+    peers[0] = (struct takeover_party){a, NOW_MS - RESPONSE_MS, NOW_MS};
+    peers[1] = (struct takeover_party){b, NOW_MS - RESPONSE_MS, NOW_MS};
+    return takeover_decide(&(struct takeover_facts){.own = {own, NOW_MS, NOW_MS},
+                                                    .running = running,
+                                                    .alone = own->voters == 1,
+                                                    .with_others = true,
+                                                    .peers = peers,
+                                                    .peer_count = b != NULL ? 2 : 1});
+}
+
+static void test_a_member_joins_only_if_its_last_write_is_certainly_older(void **state)
+{
+    (void)state;
+    Kedgepb__History *undated = old(1, BEFORE_MS), *old_release = restored(0);
+    undated->standing->has_write_age = old_release->standing->has_command_age = false;
+    assert_int_equal(decide(false, old(1, BEFORE_MS), restored(0), NULL).outcome, TAKEOVER_JOIN);
+    assert_int_equal(decide(false, old(1, COMMAND_AGE_MS + RESPONSE_MS), restored(0), NULL).outcome, TAKEOVER_UNSURE);
+    assert_int_equal(decide(false, old(1, COMMAND_AGE_MS - 1), restored(0), NULL).objection, OBJECTION_LATER_WRITES);
+    assert_int_equal(decide(false, old(1, -BEFORE_MS), restored(0), NULL).objection, OBJECTION_LATER_WRITES);
+    assert_int_equal(decide(false, undated, restored(0), NULL).objection, OBJECTION_UNKNOWN_AGE);
+    assert_int_equal(decide(false, old(1, BEFORE_MS), old_release, NULL).objection, OBJECTION_UNKNOWN_AGE);
+}
+
+static void test_a_leader_keeps_its_members(void **state)
+{
+    (void)state;
+    assert_int_equal(decide(true, serving(old(1, BEFORE_MS)), restored(0), NULL).objection, OBJECTION_LEADER);
+    assert_int_equal(decide(false, old(1, BEFORE_MS), restored(0), serving(old(2, BEFORE_MS))).objection,
+                     OBJECTION_LEADER);
+}
+
+static void test_an_empty_host_respects_an_objection_until_the_restore_has_a_quorum(void **state)
+{
+    (void)state;
+    Kedgepb__History *empty = old(1, 0), *established = serving(restored(0));
+    empty->standing->empty = true;
+    established->standing->pending = false;
+    const struct takeover_verdict verdict = decide(false, empty, restored(0), old(2, AFTER_MS));
+    assert_string_equal(takeover_explain(&verdict, &arena),
+                        "m0 was restored, but m2 has writes from after the restore");
+    assert_int_equal(decide(false, empty, restored(0), old(2, BEFORE_MS)).outcome, TAKEOVER_JOIN);
+    assert_int_equal(decide(false, empty, established, old(2, AFTER_MS)).outcome, TAKEOVER_JOIN);
+}
+
+static void test_a_majority_needs_the_same_voters_and_a_higher_revision(void **state)
+{
+    (void)state;
+    Kedgepb__History *grown = old(1, BEFORE_MS), *bumped = old(1, BEFORE_MS);
+    grown->members[2] = "m3";
+    grown->standing->addresses[2]++;
+    bumped->revision = 9;
+    assert_int_equal(decide(false, grown, restored(0), NULL).objection, OBJECTION_OTHER_VOTERS);
+    assert_string_equal(decide(false, grown, restored(0), NULL).subject, "m3");
+    assert_int_equal(decide(false, bumped, restored(0), NULL).objection, OBJECTION_LOWER_REVISION);
+}
+
+static void test_a_leader_or_a_later_write_overtakes_a_pending_restore(void **state)
+{
+    (void)state;
+    assert_int_equal(decide(true, restored(0), old(1, BEFORE_MS), NULL).outcome, TAKEOVER_NONE);
+    assert_int_equal(decide(true, restored(0), old(1, AFTER_MS), NULL).outcome, TAKEOVER_OVERTAKEN);
+    assert_int_equal(decide(true, restored(0), serving(old(1, BEFORE_MS)), NULL).outcome, TAKEOVER_OVERTAKEN);
+}
+
+static void test_an_only_voter_with_writes_stops_only_for_a_quorum_that_it_lists(void **state)
+{
+    (void)state;
+    Kedgepb__History *lone = serving(restored(0));
+    lone->voters = 1;
+    lone->standing->pending = false;
+    lone->standing->write_age_ms = 0;
+    assert_int_equal(decide(true, lone, old(1, AFTER_MS), NULL).outcome, TAKEOVER_NONE);
+    assert_int_equal(decide(true, lone, restored(1), NULL).outcome, TAKEOVER_DECLINE);
+    assert_int_equal(decide(true, lone, serving(old(1, AFTER_MS)), NULL).outcome, TAKEOVER_OVERTAKEN);
+    lone->n_members = lone->standing->n_addresses = lone->standing->n_places = 1;
+    assert_int_equal(decide(true, lone, serving(old(1, AFTER_MS)), NULL).outcome, TAKEOVER_NONE);
+}
+
+static void test_of_two_pending_restores_one_gives_way_only_for_the_same_data(void **state)
+{
+    (void)state;
+    Kedgepb__History *other = restored(0);
+    other->standing->source = 7;
+    assert_int_equal(decide(true, restored(1), restored(0), NULL).outcome, TAKEOVER_JOIN);
+    assert_int_equal(decide(true, restored(0), restored(1), NULL).outcome, TAKEOVER_DECLINE);
+    assert_string_equal(decide(false, old(2, BEFORE_MS), restored(1), restored(0)).restore->said->name, "m0");
+    assert_int_equal(decide(false, restored(1), other, NULL).objection, OBJECTION_OTHER_RESTORE);
+    assert_int_equal(decide(false, old(2, BEFORE_MS), restored(1), other).objection, OBJECTION_OTHER_RESTORE);
+}
+
+static bool is_write(const ProtobufCFieldDescriptor *field, bool expiry)
+{
+    Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
+    const ProtobufCMessageDescriptor *type = field->descriptor;
+    void *message = arena_alloc(&arena, type->sizeof_message);
+    protobuf_c_message_init(type, message);
+    memcpy((char *)&request + field->offset, &message, sizeof message);
+    header.expiry = expiry;
+    request.header = &header;
+    const struct raft_entry entry = {.data = shared_copy(pb_pack(&request.base, &arena))};
+    const bool result = takeover_is_client_write(&entry);
+    shared_unref(entry.data);
+    return result;
+}
+
+static void test_which_entries_are_client_writes(void **state)
+{
+    (void)state;
+    const ProtobufCMessageDescriptor *type = &etcdserverpb__internal_raft_request__descriptor;
+    const char *others = "";
+    for (const ProtobufCFieldDescriptor *field = type->fields; field < type->fields + type->n_fields; field++) {
+        if (field->type == PROTOBUF_C_TYPE_MESSAGE && !is_write(field, false)) {
+            others = arena_printf(&arena, "%s %s", others, field->name);
+        }
+    }
+    assert_string_equal(others,
+                        " range compaction alarm lease_checkpoint header authenticate auth_status auth_user_get "
+                        "auth_user_list auth_role_list auth_role_get cluster_version_set cluster_member_attr_set");
+    assert_false(is_write(protobuf_c_message_descriptor_get_field_by_name(type, "lease_revoke"), true));
+    assert_false(takeover_is_client_write(&(struct raft_entry){0}));
+    assert_true(takeover_is_client_write(&(struct raft_entry){.type = RAFT_ENTRY_CONF_CHANGE}));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_member_joins_only_if_its_last_write_is_certainly_older),
+        cmocka_unit_test(test_a_leader_keeps_its_members),
+        cmocka_unit_test(test_an_empty_host_respects_an_objection_until_the_restore_has_a_quorum),
+        cmocka_unit_test(test_a_majority_needs_the_same_voters_and_a_higher_revision),
+        cmocka_unit_test(test_a_leader_or_a_later_write_overtakes_a_pending_restore),
+        cmocka_unit_test(test_an_only_voter_with_writes_stops_only_for_a_quorum_that_it_lists),
+        cmocka_unit_test(test_of_two_pending_restores_one_gives_way_only_for_the_same_data),
+        cmocka_unit_test(test_which_entries_are_client_writes),
+    };
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_free(&arena);
+    return failed;
+}
