@@ -210,9 +210,10 @@ static enum takeover_objection overtakes(const struct takeover_facts *f, const s
 static bool dismisses(const struct takeover_facts *f, const struct takeover_party *peer)
 {
     const Kedgepb__Standing__Place place = takeover_place(peer->said, f->own.said);
+    const enum takeover_outcome outcome = consider(f, peer).outcome;
     return place != KEDGEPB__STANDING__PLACE__EXPECTED && place != KEDGEPB__STANDING__PLACE__ADDED &&
            standing(peer)->has_quorum && takeover_command_ms(peer) != 0 && f->own.said->id != 0 &&
-           !standing(&f->own)->empty && consider(f, peer).outcome == TAKEOVER_JOIN;
+           !standing(&f->own)->empty && (outcome == TAKEOVER_JOIN || (outcome == TAKEOVER_UNSURE && f->running));
 }
 
 static struct takeover_verdict reason_to_stop(const struct takeover_facts *f)
