@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import shlex
+import shutil
 import socket
 import tempfile
 from pathlib import Path
@@ -163,7 +164,7 @@ def serves_metrics(member):
         return member.get("/metrics")
 
 
-def test_one_node_restores_a_kubeadm_cluster(_):
+def test_one_node_restores_a_kubeadm_cluster(_member):
     with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as shared:
         os.mkdir(f"{shared}/backups")
         authority = certificates.kubeadm(shared)
@@ -186,7 +187,12 @@ def test_one_node_restores_a_kubeadm_cluster(_):
             for member in cluster.members:
                 member.stop()
                 member.initial = f"{member.name}={member.peer_url}"
-            expect(kedgeutl("restore", "--manifest", path), 0)
+            emptied = cluster.members[2]
+            emptied.initial, emptied.state = f"{emptied.initial},{first.initial}", "existing"
+            for member in (first, emptied):
+                shutil.rmtree(member.data)
+            for _ in range(2):  # an operator may repeat the step
+                expect(kedgeutl("restore", "--require-majority", "--manifest", path), 0)
             first.begin()
             wait_for("the restored member", lambda: serves_metrics(first))
             for member in cluster.members[1:]:
