@@ -161,6 +161,9 @@ size_t wal_recent_segments(struct wal *w, uint64_t now_ms, uint64_t age_ms, uint
 /* Keeps wal_release from removing the entries from `from` on (UINT64_MAX = no hold), as long as the WAL is no larger
  * than max_bytes and the disk is not full. Any thread. */
 void wal_hold(struct wal *w, uint64_t from, uint64_t max_bytes);
+/* While `hold` is set, wal_release keeps a WAL that still has its first segment, unless the disk is full. Such a WAL can
+ * rebuild a corrupt database. Any thread. */
+void wal_hold_complete(struct wal *w, bool hold);
 
 /* Allocates and locks the next segment, unless that is done. It takes less than a millisecond and does not sync.
  * Writing zeroes instead of only allocating gained nothing on ext4. After ERR_DISK_FULL, retry a second later. */

@@ -203,7 +203,8 @@ struct wal {
     struct wal_catalog catalog;
     struct wal_space space;
     bool disk_full;
-    uint64_t hold_from, hold_bytes;         /* see wal_hold */
+    uint64_t hold_from, hold_bytes; /* see wal_hold */
+    bool holds_complete;
     uint64_t synced_sequence, synced_bytes; /* the last segment, and how much of it is durable */
 };
 

@@ -72,12 +72,20 @@ void wal_hold(struct wal *w, uint64_t from, uint64_t max_bytes)
     pthread_mutex_unlock(&w->lock);
 }
 
-/* True if wal_hold protects the oldest segment. A full disk overrides the hold. */
+void wal_hold_complete(struct wal *w, bool hold)
+{
+    pthread_mutex_lock(&w->lock);
+    w->holds_complete = hold;
+    pthread_mutex_unlock(&w->lock);
+}
+
+/* True if a hold protects the oldest segment. A full disk overrides the hold. */
 static bool is_held(struct wal *w)
 {
     pthread_mutex_lock(&w->lock);
     bool held = w->segment_count > 1 && w->segments[1].name.index > w->hold_from &&
-                w->segment_count * w->segment_bytes <= w->hold_bytes && !w->disk_full;
+                w->segment_count * w->segment_bytes <= w->hold_bytes;
+    held = (held || (w->holds_complete && w->segments[0].name.sequence == 0)) && !w->disk_full;
     pthread_mutex_unlock(&w->lock);
     return held;
 }

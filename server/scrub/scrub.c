@@ -35,13 +35,19 @@ static struct restart_resources resources(void *arg)
                                       .wal_segment_bytes = WAL_SEGMENT_BYTES};
 }
 
+static void report_corrupt_database(struct scrub *self, const char *reason)
+{
+    wal_hold_complete(self->member->wal, true);
+    core_database_corrupt(self->member->core, reason, resources, self);
+}
+
 static void report_failed_read(struct scrub *self)
 {
     char *reason = repair_restart_take_corruption();
     if (reason != NULL && core_restart_decision(self->member->core) == RESTART_NOT_NEEDED) {
         log_error("a read found a corrupt record", log_str("error", reason));
         vitals_add_event(self->vitals, "a read found corruption in the database");
-        core_database_corrupt(self->member->core, reason, resources, self);
+        report_corrupt_database(self, reason);
         loop_again(self->member->loop);
     }
     free(reason);
@@ -83,7 +89,7 @@ static void handle_corruption(struct scrub *self)
         log_warn("handling corruption that a scrub found", log_str("action", wal_action(self)));
         core_wal_damaged(self->member->core, self->wal_reason);
     } else {
-        core_database_corrupt(self->member->core, self->pass.reason, resources, self);
+        report_corrupt_database(self, self->pass.reason);
     }
     loop_again(self->member->loop);
 }
@@ -100,6 +106,7 @@ static void handle_clean(struct scrub *self)
     self->last_clean_s = self->schedule.scrubbed_ms / 1000;
     self->wal_corrupt = false;
     core_database_intact(self->member->core);
+    wal_hold_complete(self->member->wal, core_restart_decision(self->member->core) != RESTART_NOT_NEEDED);
     if (self->marked && core_restart_decision(self->member->core) == RESTART_NOT_NEEDED) {
         self->marked = repair_marks_clear(self->member->repairs, REPAIR_MARK_DATABASE) != 0;
     }

@@ -358,6 +358,26 @@ static void test_old_segments_go_when_a_checkpoint_made_them_needless(void **sta
     raft_conf_state_free(&conf);
 }
 
+static void test_only_a_complete_wal_is_held_for_a_rebuild(void **state)
+{
+    struct wal_fixture *f = *state;
+    wal_fixture_create(f);
+    wal_fixture_fill(f, 1, 20); /* segments start at 0, 5, 9, 13, 17 */
+    struct raft_conf_state conf = {0};
+    raft_ids_add(&conf.voters, 1);
+    assert_int_equal(wal_save_snapshot(f->w, (struct raft_position){.index = 16, .term = 1}, &conf), 0);
+    raft_conf_state_free(&conf);
+    wal_hold_complete(f->w, true);
+    assert_int_equal(wal_release(f->w, 8, 1, NULL), 0);
+    assert_int_equal(wal_first_index(f->w), 1);
+    wal_hold_complete(f->w, false);
+    assert_int_equal(wal_release(f->w, 8, 1, NULL), 0);
+    assert_int_equal(wal_first_index(f->w), 5);
+    wal_hold_complete(f->w, true);
+    assert_int_equal(wal_release(f->w, 16, 1, NULL), 0);
+    assert_int_equal(wal_first_index(f->w), 13);
+}
+
 /* Two are removed, the power fails, and only one of them is gone. */
 static void test_a_log_goes_on_behind_an_old_segment_that_came_back(void **state)
 {
@@ -524,6 +544,7 @@ int main(void)
         T(test_of_several_checkpoints_the_newest_whole_one_counts),
         T(test_without_syncs_a_killed_process_loses_nothing_that_was_synced),
         T(test_old_segments_go_when_a_checkpoint_made_them_needless),
+        T(test_only_a_complete_wal_is_held_for_a_rebuild),
         T(test_a_log_goes_on_behind_an_old_segment_that_came_back),
         T(test_a_segment_that_somebody_holds_is_not_removed),
         T(test_a_second_process_is_refused),
