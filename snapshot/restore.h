@@ -36,6 +36,7 @@ struct snapshot_takeover {
     /* With --require-majority, a random history ID: all members are voters, and must know it before their first vote.
      * With 0, the restored member is the only voter, and the others are learners. */
     uint64_t history;
+    uint64_t replaced; /* the history of this host's old data; 0 = unknown */
     /* The members are only a guess. If the source's voters include all of them, the others are added. */
     bool completes_members;
 };

@@ -66,8 +66,9 @@ struct start_files {
     bool empty;            /* it has nothing to lose */
     bool alone;            /* it is the only voter of a restored cluster */
     struct takeover_state takeover;
-    bool apart;      /* restored or forced data, which the other members in the flags may not share */
-    bool may_repair; /* the rate limit allows another repair */
+    uint64_t replaced; /* as in struct takeover_file */
+    bool apart;        /* restored or forced data, which the other members in the flags may not share */
+    bool may_repair;   /* the rate limit allows another repair */
 };
 
 /* The outcome of asking the peers for a snapshot or a replacement. */

@@ -57,7 +57,7 @@ static struct takeover_file date_old_restore(const struct start *start)
     const int64_t command_ms = by_snap ? dating.snap_ms : dating.aside_ms;
     /* Without a date, the restore counts as older than every write. */
     return (struct takeover_file){start->facts.files.self.node_id, command_ms > 0 ? command_ms : 1,
-                                  (uint64_t)kv_lineage(start->kv)->fork_revision, count};
+                                  (uint64_t)kv_lineage(start->kv)->fork_revision, count, 0};
 }
 
 /* --- this member's files ------------------------------------------------------------------------------------------ */
@@ -128,6 +128,7 @@ int start_inspect_takeover(struct start *start)
                                               .source = record.source,
                                               .with_others = record.members > 1,
                                               .reconsidered = (files->marks & REPAIR_MARK_RECONSIDER) != 0};
+    files->replaced = record.replaced;
     files->empty = has_nothing_to_lose(start);
     if (intact && record.command_ms != 0 && !start->joined) {
         files->alone = is_only_voter(start);
@@ -234,6 +235,8 @@ const struct survey_reply *start_judge_takeover(struct start *start, const struc
         facts->place_is_free |=
             peers[i].said->id == facts->takeover.restore->said->id && peers[i].said->standing->pending;
     }
+    /* Only an old copy can still be pending if this host has belonged to its history. */
+    facts->place_is_free &= facts->files.replaced != facts->takeover.restore->said->id;
     return sources[facts->takeover.restore - peers];
 }
 
@@ -257,7 +260,7 @@ int start_enter_takeover(struct start *start)
     struct takeover_file record = {0};
     if (restore != NULL) {
         record = (struct takeover_file){start->facts.joiner_id, takeover_command_ms(restore),
-                                        restore->said->standing->source, restore->said->n_members};
+                                        restore->said->standing->source, restore->said->n_members, 0};
     }
     int error = takeover_file_write(wal->fs, start->settings.snap_dir, &record);
     if (error == 0 && restore != NULL) {

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #define PREFIX "restore"
-enum { DIGITS = 16, VALUES = 4 };
+enum { DIGITS = 16, VALUES = 5 };
 
 bool takeover_file_parse(const char *name, struct takeover_file *out)
 {
@@ -23,14 +23,15 @@ bool takeover_file_parse(const char *name, struct takeover_file *out)
         }
         values[i] = strtoull(name + 1, NULL, 16);
     }
-    *out = (struct takeover_file){values[0], (int64_t)values[1], values[2], values[3]};
+    *out = (struct takeover_file){values[0], (int64_t)values[1], values[2], values[3], values[4]};
     return *name == '\0' && out->command_ms > 0 && out->command_ms <= INT64_MAX >> 8;
 }
 
 static char *path_of(const char *snap_dir, const struct takeover_file *record)
 {
-    return mem_printf("%s/" PREFIX "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64, snap_dir,
-                      record->member_id, (uint64_t)record->command_ms, record->source, record->members);
+    return mem_printf("%s/" PREFIX "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64, snap_dir,
+                      record->member_id, (uint64_t)record->command_ms, record->source, record->members,
+                      record->replaced);
 }
 
 struct search {

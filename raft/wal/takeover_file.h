@@ -13,6 +13,7 @@ struct takeover_file {
     int64_t command_ms; /* when the command ran, by this host's clock; 0 = there is no record */
     uint64_t source;    /* identifies the restored data */
     uint64_t members;   /* how many the command has restored or expects */
+    uint64_t replaced;  /* the history of the data that the command has set aside on this host; 0 = unknown */
 };
 
 bool takeover_file_parse(const char *name, struct takeover_file *out);

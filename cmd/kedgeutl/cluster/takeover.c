@@ -220,6 +220,7 @@ const char *takeover_run(struct site *site, struct takeover *t)
         .command_ms = site->command_ms,
         .term = takeover_term(&site->found, site->command_ms),
         .history = t->requires_majority ? random_entropy() | UINT64_C(1) << 63 : 0,
+        .replaced = site->found.history,
         .completes_members = site->found.members_from_flags && t->requires_majority};
     config.takeover = &takeover;
     config.map_file = true;
