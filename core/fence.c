@@ -161,8 +161,11 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
 static bool yields_to(const Kedgepb__History *own, const Kedgepb__History *other)
 {
     const bool is_older = other->start > 0 ? other->start < own->start : other->revision > 1;
-    return own->origin == KV_LINEAGE_BOOTSTRAP && own->voters == 1 && own->id != 0 && other->id != 0 && is_older &&
-           !other->standing->pending && !CANARY(SECOND_CLUSTER_SERVES);
+    /* The start times come from two clocks. A quorum that lists this member needs none. */
+    const bool outvotes = other->standing->has_quorum && other->voters > 1 &&
+                          takeover_place(other, own) != KEDGEPB__STANDING__PLACE__UNLISTED;
+    return own->origin == KV_LINEAGE_BOOTSTRAP && own->voters == 1 && own->id != 0 && other->id != 0 &&
+           (is_older || outvotes) && !other->standing->pending && !CANARY(SECOND_CLUSTER_SERVES);
 }
 
 /* `snapshot restore` with the flags of a cluster's first member makes a cluster of one, under the same ID. */

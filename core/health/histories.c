@@ -67,13 +67,27 @@ static bool is_older(const struct history_side *a, const struct history_side *b)
     return x->revision > y->revision;
 }
 
+/* A conflict is reported for a few seconds longer than it lasts, and its host may have joined under a new ID by then. */
+static bool is_outdated(const Kedgepb__History *const *descriptions, size_t index)
+{
+    const Kedgepb__History *old = descriptions[index];
+    for (size_t i = 0; i < index && old->standing != NULL; i++) {
+        const Kedgepb__History *current = descriptions[i];
+        if (current->standing != NULL && current->standing->address == old->standing->address &&
+            strcmp(current->name, old->name) == 0 && current->member_id != old->member_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct histories histories_of(struct arena *arena, const Kedgepb__History *const *descriptions, size_t count)
 {
     struct histories out = {.sides = arena_alloc(arena, (count + 1) * sizeof *out.sides)};
     /* Members with a history ID come first, so that a member without one cannot merge two sides. */
     for (int pass = 0; pass < 2; pass++) {
         for (size_t i = 0; i < count; i++) {
-            if ((descriptions[i]->id != 0) == (pass == 0)) {
+            if ((descriptions[i]->id != 0) == (pass == 0) && !is_outdated(descriptions, i)) {
                 add(arena, &out, descriptions[i], count);
             }
         }
@@ -208,6 +222,9 @@ static const char *add_again(const struct choice *choice, const Kedgepb__History
         word(arena, *member->unlisted_peer_urls != '\0' ? member->unlisted_peer_urls : member->peer_urls), name);
 }
 
+/* An empty member whose flags name no peer would bootstrap a cluster of its own. */
+#define WITH_PEERS " with every member in --initial-cluster"
+
 static const char *steps_with_quorum(const struct choice *choice)
 {
     struct arena *arena = choice->arena;
@@ -222,7 +239,7 @@ static const char *steps_with_quorum(const struct choice *choice)
         const bool is_expected =
             takeover_place(choice->kept->members[0], choice->others[i]) == KEDGEPB__STANDING__PLACE__EXPECTED;
         const char *step =
-            is_expected ? arena_printf(arena, "stop %s, move its data directory aside, and start it", name)
+            is_expected ? arena_printf(arena, "stop %s, move its data directory aside, and start it" WITH_PEERS, name)
             : lists(choice->kept, choice->others[i]->name)
                 ? arena_printf(arena,
                                "%srun `%s member replace %s`, and restart %s if it is not running, so that it "
@@ -239,10 +256,11 @@ static const char *steps_without_quorum(const struct choice *choice)
     struct arena *arena = choice->arena;
     const Kedgepb__Standing *standing = choice->kept->members[0]->standing;
     if (standing != NULL && standing->pending) {
-        return arena_printf(
-            arena,
-            "stop all members, move the data directory of %s aside, repeat the restore on %s, and start the members",
-            names(arena, choice->others, choice->foreign_count), printable(arena, choice->kept->members[0]->name));
+        return arena_printf(arena,
+                            "stop all members, move the data directory of %s aside, repeat the restore on %s, and "
+                            "start the members" WITH_PEERS,
+                            names(arena, choice->others, choice->foreign_count),
+                            printable(arena, choice->kept->members[0]->name));
     }
     const char *text = arena_printf(
         arena,

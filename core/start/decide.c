@@ -46,6 +46,12 @@ static unsigned last_resort(const struct start_facts *f)
                                                                                   : ADVICE_RESTORE_BACKUP;
 }
 
+/* `member replace` takes a learner for its own unfinished work, and gives it no new ID. */
+static bool is_started_learner(const struct survey *survey)
+{
+    return survey->started && survey->self->learner;
+}
+
 /* The advice for a member that cannot use its data as it is. */
 static unsigned recovery_advice(const struct start_facts *f)
 {
@@ -58,8 +64,8 @@ static unsigned recovery_advice(const struct start_facts *f)
         return own;
     }
     const bool is_member = f->survey.members == NULL ? !f->survey.foreign : f->survey.self != NULL;
-    const bool rejoins_by_itself =
-        repairs(f) && is_member && !f->survey.alone && f->files.mixup == START_NO_MIXUP && !f->files.etcd_backend;
+    const bool rejoins_by_itself = repairs(f) && is_member && !is_started_learner(&f->survey) && !f->survey.alone &&
+                                   f->files.mixup == START_NO_MIXUP && !f->files.etcd_backend;
     return (rejoins_by_itself ? ADVICE_REPLACE : ADVICE_REJOIN) | (f->survey.quorum ? 0 : ADVICE_FORCE_SURVIVOR) | own;
 }
 
@@ -180,7 +186,8 @@ static bool is_overtaken(const struct start_facts *f)
 static unsigned choice_advice(const struct start_facts *f)
 {
     const struct survey *survey = &f->survey;
-    const bool can_replace = repairs(f) && !survey->awaited && (survey->members == NULL || survey->self != NULL);
+    const bool can_replace = repairs(f) && !survey->awaited && !is_started_learner(survey) &&
+                             (survey->members == NULL || survey->self != NULL);
     const unsigned to_join = survey->expected || survey->awaited ? (f->files.empty ? 0 : ADVICE_MOVE_DATA)
                              : can_replace                       ? ADVICE_REPLACE
                                                                  : ADVICE_REJOIN;

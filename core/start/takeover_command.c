@@ -58,15 +58,22 @@ static void choose_members(struct takeover_site *site, struct arena *arena)
     site->members = members;
 }
 
+/* A learner never campaigns, so it keeps naming a leader that is long gone. */
+static bool has_leader(const struct survey_reply *reply)
+{
+    const Kedgepb__History *said = reply->party.said;
+    return said != NULL && said->standing != NULL ? said->standing->has_quorum : reply->status.leader != 0;
+}
+
 void takeover_site_combine(struct takeover_site *site, struct arena *arena)
 {
     const struct survey_asker asker = {0}; /* the old IDs may be lost, so any cluster that lists this member counts */
     site->stranger_url = site->leader_url = NULL;
     for (struct survey_reply *reply = site->replies; reply < site->replies + site->reply_count; reply++) {
         if (survey_follows(site->settings, &asker, reply)) {
-            site->leader_url = reply->status.leader != 0 ? reply->url : site->leader_url;
+            site->leader_url = has_leader(reply) ? reply->url : site->leader_url;
         } else if (reply->failure == NULL) {
-            const bool serves = !reply->has_status || reply->status.leader != 0;
+            const bool serves = !reply->has_status || has_leader(reply);
             site->stranger_url = serves && reply->member_count > 0 ? reply->url : site->stranger_url;
             reply->failure = "its cluster does not list this member";
         }
@@ -89,7 +96,8 @@ const struct survey_reply *takeover_site_reply(const struct takeover_site *site,
 
 bool takeover_site_is_foreign(const struct takeover_site *site, const struct survey_reply *reply)
 {
-    return site->history != 0 && reply->status.history != 0 && site->history != reply->status.history;
+    return (site->cluster_id != 0 && site->cluster_id != reply->cluster_id) ||
+           (site->history != 0 && reply->status.history != 0 && site->history != reply->status.history);
 }
 
 /* --- obstacles ---------------------------------------------------------------------------------------------------- */

@@ -12,7 +12,7 @@ struct takeover_site {
     /* From the member's own data. */
     const struct kv_member *old_members;
     size_t old_member_count;
-    uint64_t history, term;
+    uint64_t cluster_id, history, term;
     struct raft_position last; /* index 0 = the data is not usable */
     int64_t write_ms;
     unsigned marks;

@@ -188,6 +188,20 @@ static bool has_other_history(const struct start *start)
            start->decision.reason == START_UNPROVEN_CLUSTER || start_is_about_restore(start->decision.reason);
 }
 
+/* An empty member whose flags name no peer would bootstrap a cluster of its own. */
+static const char *move_data(struct member *member, const struct start *start)
+{
+    struct config *config = member->config;
+    struct arena *arena = &member->arena;
+    const char *flags = config->initial_member_count > 1
+                            ? ""
+                            : arena_printf(arena, " with `--initial-cluster-state=existing --initial-cluster=%s`",
+                                           shell_quote(arena, join_initial_cluster(config, &start->facts.survey)));
+    return arena_printf(
+        arena, "to give up this member's data and join the others, stop it, move %s%s elsewhere, and start it again%s",
+        shell_quote(arena, member->member_dir), *config->wal_dir != '\0' ? " and the files in its wal-dir" : "", flags);
+}
+
 static const char *replace(struct member *member, const struct start *start)
 {
     const struct config *config = member->config;
@@ -257,10 +271,7 @@ static const char *step_text(struct member *member, const struct start *start, e
         return arena_printf(arena, "start it with `--initial-cluster-state=existing --initial-cluster=%s`",
                             shell_quote(arena, join_initial_cluster(config, &start->facts.survey)));
     case ADVICE_MOVE_DATA:
-        return arena_printf(
-            arena,
-            "to give up this member's data and join the others, stop it, move %s%s elsewhere, and start it again",
-            shell_quote(arena, member->member_dir), *config->wal_dir != '\0' ? " and the files in its wal-dir" : "");
+        return move_data(member, start);
     case ADVICE_REPLACE:
         return replace(member, start);
     case ADVICE_REJOIN:

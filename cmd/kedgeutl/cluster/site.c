@@ -169,6 +169,7 @@ void site_survey(struct site *site)
     site->found = (struct takeover_site){.settings = &site->settings,
                                          .old_members = old->members,
                                          .old_member_count = old->member_count,
+                                         .cluster_id = old->cluster_id,
                                          .history = old->history,
                                          .term = old->term,
                                          .last = old->problem == NULL ? old->last : (struct raft_position){0},
