@@ -15,7 +15,6 @@ CHAOS    ?=
 CANARIES ?=
 WERROR   ?=
 FUZZ     ?=
-SECONDS  ?= 10
 # How far clang's analyzer follows the paths of a function. It gives up at 225,000 steps by itself: `make prove` goes there.
 TIDY_STEPS ?= 75000
 
@@ -246,10 +245,10 @@ interop: $(PROGRAMS) $(B)/tests/unit/server/config/print_config ## against the o
 	@KEDGE_BIN=$(BIN) tests/interop/run
 
 .PHONY: sim
-sim: $(SIM_BIN) ## deterministic simulation: SEED=n for one seed, else fresh seeds for SECONDS=n
+sim: $(SIM_BIN) ## deterministic simulation with fixed seeds; SECONDS=n explores new ones, SEED=n runs one
 	@tests/run-sim $(SIM_BIN)
 sim: export SEED := $(SEED)
-sim: export SECONDS := $(SECONDS)
+sim: export SIM_SECONDS := $(SECONDS)
 sim: export MEMBERS := $(MEMBERS)
 
 .PHONY: canaries
@@ -274,7 +273,7 @@ fuzz-coverage: ## the lines that the fuzz targets reach from their seeds; CORPUS
 fuzz-programs: $(FUZZ_BIN)
 COVERED ?= grpc/ raft/peer/ kv/auth/
 fuzz-run: $(FUZZ_BIN) $(if $(COVERAGE),$(B)/whole)
-	@WHOLE=$(B)/whole COVERED='$(COVERED)' tests/run-fuzz $(or $(FUZZ_MODE),$(SECONDS)) $(FUZZ_BIN)
+	@WHOLE=$(B)/whole COVERED='$(COVERED)' tests/run-fuzz $(or $(FUZZ_MODE),$(SECONDS),10) $(FUZZ_BIN)
 $(B)/whole: $(B)/cmd/kedge/main.o $(LIB_O) $(LIBCMD)
 	$(link) $(LDLIBS)
 

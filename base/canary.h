@@ -64,6 +64,8 @@ enum canary { CANARY_NONE, CANARIES(CANARY_NUMBER) CANARY_COUNT };
 #define CANARY_FIRST_OF_RECOVERY CANARY_LINEAGE_IS_CLUSTER_ID
 /* chaos/matrix finds this one and those after it. */
 #define CANARY_FIRST_OF_MATRIX CANARY_REPAIR_ACROSS_HISTORIES
+/* Its restores that go wrong find this one and those after it. */
+#define CANARY_FIRST_OF_RESTORES CANARY_JOIN_DROPS_NEWER_WRITES
 
 extern enum canary canary_planted;
 const char *canary_name(enum canary canary); /* "answer-before-sync" */

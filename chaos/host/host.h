@@ -14,7 +14,7 @@
 #include "tests/support/memory_member.h"
 #include "tests/support/memory_start.h"
 
-#define HOST_EPOCH_MS INT64_C(1700000000000)
+#define HOST_EPOCH_MS INT64_C(1803680000000) /* in 2027: a restore derives its term and revision from the date */
 #define HOST_NEVER UINT64_MAX
 #define HOST_DATA_DIR "data"
 #define HOST_WAL_DIR "wal"
@@ -52,7 +52,8 @@ struct backend *volume_open_spare(const struct volume *volume); /* as a new back
 enum machine_exit {
     EXIT_NONE,
     EXIT_FOR_REPAIR,
-    EXIT_CORRUPT, /* also for a repair: a scrub has found the database corrupt */
+    EXIT_CORRUPT,  /* also for a repair: a scrub has found the database corrupt */
+    EXIT_CONFLICT, /* to repeat its start decision, because it has met another history */
     EXIT_REMOVED,
     EXIT_DIFFERS, /* the initial corruption check failed, or a downloaded database differs too */
 };
@@ -77,8 +78,10 @@ struct machine {
     unsigned slot;
     struct volume volume;
     struct machine_flags flags;
-    uint64_t start_ms; /* of the next attempt, while it does not run */
-    uint64_t cut_until_ms;
+    uint64_t start_ms;                       /* of the next attempt, while it does not run */
+    uint64_t cut_until_ms;                   /* from all others, in both directions */
+    uint64_t blocked_until_ms[MACHINES_MAX]; /* its messages and requests to that slot; it still responds to requests */
+    uint64_t paused_until_ms;                /* as by SIGSTOP */
     int64_t clock_error_ms;
 
     struct machine_verdict verdict;
@@ -112,6 +115,8 @@ struct network_hooks {
     void (*stopping)(struct machine *m);
     void (*stopped)(struct machine *m); /* the core is about to be freed */
     void (*installed)(struct machine *m, struct raft_position at);
+    void (*overtaken)(struct machine *m);                     /* it has found that its restore must not take effect */
+    void (*yields)(struct machine *m, struct machine *other); /* it exits because of a dial between the two */
     /* The transport has accepted the message. False drops it. */
     bool (*delivers)(struct machine *from, struct machine *to, const struct raft_message *message);
     /* Responds to a request that the host does not know. False: 404. */
@@ -152,13 +157,21 @@ static inline int64_t machine_wall_ms(const struct machine *m)
     return HOST_EPOCH_MS + (int64_t)machine_now_ms(m) + m->clock_error_ms;
 }
 
+static inline bool machine_is_paused(const struct machine *m)
+{
+    return machine_now_ms(m) < m->paused_until_ms;
+}
+
 /* Adds it to the network, in the next slot. It has no volume yet. */
 void machine_init(struct machine *m, struct network *network);
 struct wal_config machine_wal(const struct machine *m, const struct volume *volume);
 __attribute__((format(printf, 2, 3))) void machine_note(const struct machine *m, const char *format, ...);
 
+struct start_settings machine_settings(struct machine *m); /* from its flags */
 /* Runs the start procedure once, and the member if that succeeds. Otherwise it sets start_ms. */
 void machine_start(struct machine *m);
+/* Fills in what this host gets from the reply's URL, when it asks under that member ID. */
+void machine_ask(struct machine *m, uint64_t member_id, struct arena *arena, struct survey_reply *reply);
 /* Kills the process, if there is one. start_ms stays as it is. */
 void machine_kill(struct machine *m);
 void machine_turn(struct machine *m);

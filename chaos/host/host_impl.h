@@ -24,13 +24,18 @@ static inline struct kv_config machine_kv_settings(uint64_t member_id)
 /* machine.c */
 void machine_run(struct machine *m, struct start *start); /* takes over what the start procedure has opened */
 void machine_find_corruption(struct machine *m);
-void machine_note_outcast(struct machine *m, enum repair_mark mark);
+void machine_note_removal(struct machine *m);
+void machine_exit_for(struct machine *m, enum machine_exit exit, const char *reason);
+
+/* volume.c */
+void volume_use_clock(struct volume *volume, const struct machine *m);
 
 /* start.c */
 void machine_abandon_start(struct machine *m);
 
 /* network.c */
 void network_attach(struct machine *m);
+bool network_reaches(const struct machine *from, const struct machine *to); /* only `to` needs to run */
 struct machine *network_find(const struct machine *from, uint64_t id); /* the one that runs with this ID, or NULL */
 
 /* peer_call.c */

@@ -53,6 +53,11 @@ static struct core_space space(struct core_env *env)
     return (struct core_space){left.ordinary_bytes, left.total_bytes};
 }
 
+static uint64_t clock_ns(struct core_env *env)
+{
+    return machine_now_ms(machine_of_env(env)) * 1000000;
+}
+
 static void retire(struct core_env *env, struct kv *kv)
 {
     (void)env;
@@ -118,7 +123,7 @@ static void run_log_jobs(struct machine *m)
 
 /* --- exits -------------------------------------------------------------------------------------------------------- */
 
-static void exit_for(struct machine *m, enum machine_exit exit, const char *reason)
+void machine_exit_for(struct machine *m, enum machine_exit exit, const char *reason)
 {
     if (m->exit == EXIT_NONE && !m->dying) {
         m->exit = exit;
@@ -131,18 +136,16 @@ static void damaged(struct core_env *env, enum core_damage damage, const char *r
     struct machine *m = machine_of_env(env);
     if (m->exit == EXIT_NONE && !m->dying) {
         (void)repair_log_need(&m->repairs, repair_log_classify(&m->repairs, damage), m->id, machine_wall_ms(m), reason);
-        exit_for(m, damage == CORE_DAMAGE_DATABASE ? EXIT_CORRUPT : EXIT_FOR_REPAIR, reason);
+        machine_exit_for(m, damage == CORE_DAMAGE_DATABASE ? EXIT_CORRUPT : EXIT_FOR_REPAIR, reason);
     }
 }
 
-void machine_note_outcast(struct machine *m, enum repair_mark mark)
+void machine_note_removal(struct machine *m)
 {
     if (m->network->settings.self_heal != SELF_HEAL_OFF && !m->dying) {
-        (void)repair_marks_set(&m->repairs, mark);
+        (void)repair_marks_set(&m->repairs, REPAIR_MARK_REMOVED);
     }
-    if (mark == REPAIR_MARK_REMOVED) {
-        exit_for(m, EXIT_REMOVED, "it was removed from the cluster");
-    }
+    machine_exit_for(m, EXIT_REMOVED, "it was removed from the cluster");
 }
 
 static void members_changed(struct core_env *env)
@@ -153,7 +156,7 @@ static void members_changed(struct core_env *env)
     }
     m->identity = (struct peer_identity){core_history(m->core), core_lineage(m->core)->fingerprint};
     if (kv_member_removed(core_kv(m->core), m->id)) {
-        machine_note_outcast(m, REPAIR_MARK_REMOVED);
+        machine_note_removal(m);
     }
 }
 
@@ -161,7 +164,7 @@ static void healed(void *arg, enum core_repair_outcome outcome)
 {
     struct machine *m = arg;
     if (outcome == CORE_REPAIR_HASH_DIFFERS_AGAIN) {
-        exit_for(m, EXIT_DIFFERS, "its hash differs again after a rebuild");
+        machine_exit_for(m, EXIT_DIFFERS, "its hash differs again after a rebuild");
     } else if (!m->dying) {
         (void)repair_marks_clear(&m->repairs, repair_marks_settled_by(outcome));
     }
@@ -172,7 +175,7 @@ static void take_events(struct machine *m)
     struct core_event event;
     while (core_take_event(m->core, &event)) {
         if (event.kind == CORE_EVENT_INITIAL_END && event.error != 0) {
-            exit_for(m, EXIT_DIFFERS, "the initial corruption check has failed");
+            machine_exit_for(m, EXIT_DIFFERS, "the initial corruption check has failed");
         } else if (event.reason != NULL && !m->dying) {
             machine_note(m, "logs event %d: %s", (int)event.kind, event.reason);
         }
@@ -184,7 +187,7 @@ static void take_events(struct machine *m)
 void machine_turn(struct machine *m)
 {
     m->dirty = true;
-    for (unsigned turns = 0; m->dirty && (m->exit == EXIT_NONE || m->dying); turns++) {
+    for (unsigned turns = 0; m->dirty && !machine_is_paused(m) && (m->exit == EXIT_NONE || m->dying); turns++) {
         CHECK(turns < TURNS_MAX, "a member never comes to rest");
         m->dirty = false;
         const bool more = core_turn(m->core, machine_now_ms(m), machine_wall_ms(m));
@@ -209,6 +212,9 @@ uint64_t machine_deadline(const struct machine *m)
     if (m->core == NULL) {
         return m->volume.disk != NULL ? m->start_ms : HOST_NEVER;
     }
+    if (machine_is_paused(m)) {
+        return m->paused_until_ms;
+    }
     const uint64_t now_ms = machine_now_ms(m), due_ms = core_deadline(m->core);
     if (m->dirty || m->exit != EXIT_NONE) {
         return now_ms;
@@ -227,7 +233,7 @@ void machine_tick(struct machine *m)
     }
     machine_turn(m);
     if (m->exit != EXIT_NONE) {
-        const bool executes = m->exit == EXIT_FOR_REPAIR || m->exit == EXIT_CORRUPT;
+        const bool executes = m->exit == EXIT_FOR_REPAIR || m->exit == EXIT_CORRUPT || m->exit == EXIT_CONFLICT;
         m->start_ms = machine_now_ms(m) + (executes ? EXEC_MS : m->network->settings.restart_ms);
         machine_kill(m);
     }
@@ -295,8 +301,12 @@ void machine_run(struct machine *m, struct start *start)
                                .trouble = log_trouble};
     list_init(&m->log_jobs);
     list_init(&m->other_jobs);
-    m->env = (struct core_env){
-        .start = start_job, .space = space, .retire = retire, .members_changed = members_changed, .damaged = damaged};
+    m->env = (struct core_env){.start = start_job,
+                               .space = space,
+                               .clock_ns = clock_ns,
+                               .retire = retire,
+                               .members_changed = members_changed,
+                               .damaged = damaged};
     network_attach(m);
     assemble_core(m, start);
     start->wal = NULL;
@@ -326,6 +336,7 @@ static void free_core(struct machine *m)
 
 void machine_kill(struct machine *m)
 {
+    m->paused_until_ms = 0;
     machine_abandon_start(m);
     if (m->core != NULL) {
         free_core(m);
@@ -381,6 +392,7 @@ void machine_find_corruption(struct machine *m)
         machine_note(m, "finds its database corrupt");
     }
     m->volume.fault = BACKEND_CORRUPT;
+    wal_hold_complete(m->log.wal, true);
     core_database_corrupt(m->core, "db: a page is corrupt", resources, m);
     m->dirty = true;
 }
@@ -391,6 +403,7 @@ void machine_scrub(struct machine *m)
     if (m->volume.fault != BACKEND_SOUND) {
         machine_find_corruption(m);
     } else if (memory_scrub_wal(m->log.wal, m->log.fs, &reason) == 0) {
+        wal_hold_complete(m->log.wal, false);
         core_database_intact(m->core);
         core_compare_hash(m->core);
     } else {

@@ -48,22 +48,39 @@ struct machine *network_find(const struct machine *from, uint64_t id)
 
 static bool is_up(const struct machine *m)
 {
-    return m != NULL && m->core != NULL && m->exit == EXIT_NONE && machine_now_ms(m) >= m->cut_until_ms;
+    return m != NULL && m->core != NULL && m->exit == EXIT_NONE && machine_now_ms(m) >= m->cut_until_ms &&
+           !machine_is_paused(m);
 }
 
-/* A removal is reported before the histories are compared. */
+bool network_reaches(const struct machine *from, const struct machine *to)
+{
+    const uint64_t now_ms = machine_now_ms(from);
+    return is_up(to) && now_ms >= from->cut_until_ms && now_ms >= from->blocked_until_ms[to->slot];
+}
+
+/* A restored member calls the place that it holds for a host, and another member responds there. */
+static bool finds_place_taken(const struct machine *from, const struct machine *to)
+{
+    size_t count;
+    const struct kv_member *members = kv_members(core_kv(from->core), &count);
+    const struct kv_member *place = survey_find(members, count, 0, &from->network->members[to->slot].peer_urls);
+    return place != NULL && place->id != to->id && core_expects(from->core, place->id);
+}
+
+/* As fence_refuse and peer_admit. */
 enum link network_link(const struct machine *from, const struct machine *to)
 {
-    if (!is_up(from) || !is_up(to)) {
+    if (!is_up(from) || !network_reaches(from, to)) {
         return LINK_DOWN;
+    }
+    if ((from->cluster_id == to->cluster_id && peer_identities_conflict(from->identity, to->identity)) ||
+        (from->identity.history != to->identity.history && finds_place_taken(from, to))) {
+        return core_stops_other_history(to->core, from->id) ? LINK_REMOVED : LINK_CONFLICT;
     }
     if (from->cluster_id != to->cluster_id) {
         return LINK_OTHER_CLUSTER;
     }
-    if (kv_member_removed(core_kv(to->core), from->id)) {
-        return LINK_REMOVED;
-    }
-    return peer_identities_conflict(from->identity, to->identity) ? LINK_CONFLICT : LINK_UP;
+    return kv_member_removed(core_kv(to->core), from->id) ? LINK_REMOVED : LINK_UP;
 }
 
 static uint64_t later(uint64_t a, uint64_t b)
@@ -77,19 +94,29 @@ static uint64_t active_since_ms(struct core_env *env, uint64_t id)
     if (network_link(m, peer) != LINK_UP) {
         return 0;
     }
-    return later(later(m->started_ms, m->cut_until_ms), later(peer->started_ms, peer->cut_until_ms));
+    const uint64_t healed_ms = later(later(m->cut_until_ms, peer->cut_until_ms), m->blocked_until_ms[peer->slot]);
+    return later(later(m->started_ms, peer->started_ms), healed_ms);
 }
 
-static void report_conflict(struct machine *m, const struct machine *other)
+static void report_conflict(struct machine *m, struct machine *other)
 {
     struct arena arena = {0};
-    const unsigned flags = core_history_conflict(m->core, core_history_describe(other->core, &arena), &arena).flags;
-    if ((flags & CORE_CONFLICT_NEW) != 0) {
-        machine_note(m, "refuses m%u, which has another history", other->slot);
+    const struct core_conflict conflict =
+        core_history_conflict(m->core, core_history_describe(other->core, &arena), &arena);
+    const bool is_overtaken = (conflict.flags & CORE_CONFLICT_OVERTAKEN) != 0;
+    if ((conflict.flags & CORE_CONFLICT_NEW) != 0) {
+        machine_note(m, "refuses m%u, which has another history%s%s", other->slot,
+                     conflict.verdict.objection != OBJECTION_NONE ? ": " : "",
+                     conflict.verdict.objection != OBJECTION_NONE ? takeover_explain(&conflict.verdict, &arena) : "");
     }
-    if (repair_note_conflict(&m->repairs, flags, m->network->settings.self_heal != SELF_HEAL_OFF) &&
-        m->exit == EXIT_NONE) {
-        m->exit = EXIT_FOR_REPAIR;
+    if (repair_note_conflict(&m->repairs, conflict.flags, m->network->settings.self_heal != SELF_HEAL_OFF)) {
+        machine_exit_for(m, EXIT_CONFLICT, is_overtaken ? "its restore is overtaken" : "it may join another cluster");
+    }
+    if (is_overtaken) {
+        CALL_HOOK(m, overtaken, m);
+    }
+    if (m->exit != EXIT_NONE) {
+        CALL_HOOK(m, yields, m, other);
     }
     m->dirty = true; /* a real member turns after every event, which advances the clock of an idle core */
     arena_free(&arena);
@@ -104,10 +131,13 @@ static void dial(struct machine *m)
         struct machine *peer = network_machine_at(m->network, members[i].peer_urls[0]);
         const enum link link = peer == m ? LINK_UP : network_link(m, peer);
         if (link == LINK_REMOVED) {
-            machine_note_outcast(m, REPAIR_MARK_REMOVED);
+            machine_note_removal(m);
+            CALL_HOOK(m, yields, m, peer);
         } else if (link == LINK_CONFLICT) {
-            report_conflict(m, peer);
             report_conflict(peer, m);
+            if (peer->exit != EXIT_CONFLICT) { /* that restart comes before the response */
+                report_conflict(m, peer);
+            }
         }
     }
 }

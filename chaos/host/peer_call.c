@@ -51,6 +51,11 @@ static void hashed(struct core_hash *hash, int error)
 
 static void respond_with_hash(struct machine *m, struct core_peer_call *call, struct arena *arena)
 {
+    if (m->volume.fault != BACKEND_SOUND) {
+        machine_find_corruption(m);
+        respond(call, 400, error_text(ERR_CORRUPT_RECORD));
+        return;
+    }
     struct core_hash *hash = mem_zalloc(sizeof *hash);
     int result = 0;
     hash->done = hashed;

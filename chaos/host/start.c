@@ -77,10 +77,17 @@ static int place(struct start *start, struct raft_position at, char **reason)
 static struct machine *peer_at(struct machine *m, const char *url)
 {
     struct machine *peer = network_machine_at(m->network, url);
-    const uint64_t now_ms = machine_now_ms(m);
-    return peer->core != NULL && peer->exit == EXIT_NONE && now_ms >= m->cut_until_ms && now_ms >= peer->cut_until_ms
-               ? peer
-               : NULL;
+    return network_reaches(m, peer) ? peer : NULL;
+}
+
+void machine_ask(struct machine *m, uint64_t member_id, struct arena *arena, struct survey_reply *reply)
+{
+    const struct machine *peer = peer_at(m, reply->url);
+    if (peer == NULL) {
+        reply->failure = "it does not respond";
+    } else {
+        memory_start_reply(peer->core, peer->cluster_id, member_id, machine_wall_ms(m), arena, reply);
+    }
 }
 
 static void ask(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count,
@@ -88,13 +95,7 @@ static void ask(struct start *start, const struct survey_asker *asker, struct su
 {
     (void)patient;
     for (struct survey_reply *reply = replies; reply < replies + count; reply++) {
-        const struct machine *peer = peer_at(of_start(start), reply->url);
-        if (peer == NULL) {
-            reply->failure = "it does not respond";
-        } else {
-            memory_start_reply(peer->core, peer->cluster_id, asker->member_id, start->host->wall_ms(start),
-                               &start->arena, reply);
-        }
+        machine_ask(of_start(start), asker->member_id, &start->arena, reply);
     }
 }
 
@@ -204,7 +205,7 @@ static void acted(struct start *start, enum start_action action)
 
 /* --- running it --------------------------------------------------------------------------------------------------- */
 
-static struct start_settings settings_of(struct machine *m)
+struct start_settings machine_settings(struct machine *m)
 {
     struct network *network = m->network;
     struct start_settings settings = {.self = network->members[m->slot],
@@ -214,7 +215,7 @@ static struct start_settings settings_of(struct machine *m)
                                       .force_new_cluster = m->flags.forces,
                                       .lineage_id = random_next(network->random) | 1,
                                       .self_heal = network->settings.self_heal,
-                                      .log = m->repairs,
+                                      .log = {.fs = memory_fs_vtable(m->volume.disk), .data_dir = HOST_DATA_DIR},
                                       .wal = machine_wal(m, &m->volume),
                                       .snap_dir = HOST_SNAP_DIR};
     for (unsigned slot = 0; slot < network->count; slot++) {
@@ -227,10 +228,11 @@ static struct start_settings settings_of(struct machine *m)
 
 static void begin(struct machine *m)
 {
-    m->repairs = (struct repair_log){.fs = memory_fs_vtable(m->volume.disk), .data_dir = HOST_DATA_DIR};
+    volume_use_clock(&m->volume, m);
     memory_fs_limit_allocations(m->volume.disk, m->network->settings.fills_disks ? 0 : ALLOCATION_BYTES);
-    const struct start_settings settings = settings_of(m);
+    const struct start_settings settings = machine_settings(m);
     struct start_host *host = &m->starting.host;
+    m->repairs = settings.log;
     memory_start_init(&m->starting, &settings, &m->volume.backend);
     m->starting.kv = machine_kv_settings(0);
     m->memory_host = *host;
@@ -263,7 +265,9 @@ static void record_verdict(struct machine *m, enum start_result result)
     m->verdict =
         (struct machine_verdict){.result = result,
                                  .decision = start->decision,
-                                 .foreign = survey->foreign || start->decision.reason == START_UNPROVEN_CLUSTER ||
+                                 .foreign = survey->foreign || start_is_about_restore(start->decision.reason) ||
+                                            (start->facts.files.marks & REPAIR_MARK_DIVERGED) != 0 ||
+                                            start->decision.reason == START_UNPROVEN_CLUSTER ||
                                             (start->decision.advice & ADVICE_FORCE_HERE) != 0,
                                  .history = survey->history,
                                  .listed = network_slots(m->network, survey->members, survey->member_count)};
@@ -293,6 +297,9 @@ void machine_start(struct machine *m)
     }
     result = crashed ? START_FAILED : result;
     record_verdict(m, result);
+    if (result == START_REFUSED && m->verdict.decision.reason == START_OVERTAKEN) {
+        CALL_HOOK(m, overtaken, m);
+    }
     m->start_ms = machine_now_ms(m) + (result == START_WAITING ? RETRY_MS : m->network->settings.restart_ms);
     if (result == START_READY) {
         machine_run(m, &m->starting.start);

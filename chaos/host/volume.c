@@ -63,6 +63,16 @@ struct backend *volume_open_spare(const struct volume *volume)
     return backend;
 }
 
+static int64_t wall_ms(const void *machine)
+{
+    return machine_wall_ms(machine);
+}
+
+void volume_use_clock(struct volume *volume, const struct machine *m)
+{
+    memory_fs_set_clock(volume->disk, wall_ms, m);
+}
+
 struct wal_config machine_wal(const struct machine *m, const struct volume *volume)
 {
     return (struct wal_config){.fs = memory_fs_vtable(volume->disk),
@@ -78,6 +88,7 @@ const char *machine_restore(const struct machine *m, unsigned members, struct sn
     struct snapshot_restore_member listed[MACHINES_MAX];
     const char *urls[MACHINES_MAX];
     *out = volume_new();
+    volume_use_clock(out, m);
     out->backend = backend_open_memory();
     const struct wal_config wal = machine_wal(m, out);
     for (unsigned slot = 0; slot < network->count; slot++) {

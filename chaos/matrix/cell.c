@@ -1,5 +1,5 @@
 /* Numbers and names the cells, and derives their options. A name reads "intact,empty,down/102/repair/grown": the state of
- * each member, the order of their starts, --self-heal and the origin. "/faults" may follow. */
+ * each member, the order of their starts, --self-heal and the origin. A mistake and "/faults" may follow. */
 #include "chaos/matrix/matrix_impl.h"
 
 #include <stdio.h>
@@ -11,6 +11,8 @@ static const char *const state_names[STATE_COUNT] = {"intact",  "empty", "corrup
 static const char *const mode_names[MODES] = {
     [SELF_HEAL_OFF] = "off", [SELF_HEAL_REPAIR] = "repair", [SELF_HEAL_REPLACE] = "replace"};
 static const char *const origin_names[ORIGINS] = {"together", "grown"};
+static const char *const mistake_names[MISTAKE_COUNT] = {"",           "abandoned", "cut-off", "repeated", "emptied",
+                                                         "everywhere", "old-copy",  "recover", "random"};
 
 /* --- numbers ------------------------------------------------------------------------------------------------------ */
 
@@ -72,6 +74,18 @@ struct cell cell_sample(unsigned members, uint64_t seed)
     return cell;
 }
 
+/* The members are intact, and may repair themselves, as `kedgeutl restore` requires. */
+struct cell cell_sample_mistake(unsigned members, uint64_t seed)
+{
+    struct cell cell = cell_sample(members, seed);
+    for (unsigned slot = 0; slot < members; slot++) {
+        cell.states[slot] = STATE_INTACT;
+    }
+    cell.self_heal = cell.self_heal == SELF_HEAL_OFF ? SELF_HEAL_REPAIR : cell.self_heal;
+    cell.mistake = (enum mistake)(1 + seed % (MISTAKE_COUNT - 1));
+    return cell;
+}
+
 /* --- names -------------------------------------------------------------------------------------------------------- */
 
 void cell_name(const struct cell *cell, char name[CELL_NAME_BYTES])
@@ -83,8 +97,9 @@ void cell_name(const struct cell *cell, char name[CELL_NAME_BYTES])
                                 state_names[cell->states[i]]);
         order[i] = (char)('0' + cell->order[i]);
     }
-    snprintf(name + len, CELL_NAME_BYTES - len, "/%s/%s/%s%s", order, mode_names[cell->self_heal],
-             origin_names[cell->grown], cell->faults ? "/faults" : "");
+    snprintf(name + len, CELL_NAME_BYTES - len, "/%s/%s/%s%s%s%s", order, mode_names[cell->self_heal],
+             origin_names[cell->grown], cell->mistake != MISTAKE_NONE ? "/" : "", mistake_names[cell->mistake],
+             cell->faults ? "/faults" : "");
 }
 
 /* The position of the word at *text among the names, or `count`. Skips the word and its separator. */
@@ -120,8 +135,11 @@ bool cell_parse(const char *name, struct cell *out)
     const unsigned mode = take_word(&text, mode_names, MODES), origin = take_word(&text, origin_names, ORIGINS);
     out->self_heal = (enum self_heal)mode;
     out->grown = origin != 0;
+    const unsigned mistake =
+        strcmp(text, "faults") == 0 ? MISTAKE_NONE : take_word(&text, mistake_names, MISTAKE_COUNT);
+    out->mistake = (enum mistake)mistake;
     out->faults = strcmp(text, "faults") == 0;
-    return mode < MODES && origin < ORIGINS && (out->faults || *text == '\0');
+    return mode < MODES && origin < ORIGINS && mistake < MISTAKE_COUNT && (out->faults || *text == '\0');
 }
 
 /* --- options ------------------------------------------------------------------------------------------------------ */
@@ -133,7 +151,7 @@ static bool one_in(struct random *random, uint64_t n)
 
 struct cell_options cell_options(const struct cell *cell, struct random *random)
 {
-    static const uint64_t pauses_ms[] = {100, 3000, 3000, 12000};
+    static const uint64_t pauses_ms[] = {100, 3000, 3000, 12000}, writes_ms[] = {700, 2300, 5100, 30000};
     struct cell_options o = {.origin = {.members = cell->members, .grown = cell->grown, .lagging = NO_SLOT}};
     if (cell->members > 2 && one_in(random, 3)) {
         o.origin.lagging = (unsigned)random_below(random, cell->members);
@@ -149,5 +167,9 @@ struct cell_options cell_options(const struct cell *cell, struct random *random)
     o.takes_flags = one_in(random, 2);
     o.keeps_other = one_in(random, 2);
     o.pause_ms = pauses_ms[random_below(random, sizeof pauses_ms / sizeof pauses_ms[0])];
+    o.write_ms = writes_ms[random_below(random, sizeof writes_ms / sizeof writes_ms[0])];
+    o.origin.clocks = (unsigned)random_below(random, CLOCK_PATTERNS);
+    o.omits_majority = one_in(random, 3);
+    o.has_config_file = cell->self_heal != SELF_HEAL_OFF && (cell->mistake != MISTAKE_NONE || one_in(random, 2));
     return o;
 }

@@ -1,109 +1,65 @@
-/* The four checks, and the rules for the cells that no protocol can detect.
+/* The checks. ledger.c has the fifth and most of the second, and trial.c has the last.
  *
  *   1. Members that serve as one cluster agree, and members of different histories never follow each other.
- *   2. No automatic action destroys a write that some member's files held.
+ *   2. An acknowledged write stays in some member's files, unless a command said that it may drop it.
  *   3. The diagnosis is not healthy while two histories know of each other, or while a member cannot catch up.
- *   4. The advice ends in a healthy cluster, and loses only what it said that it would lose. */
+ *   4. The advice ends in one healthy cluster, which serves those writes and survives a rolling restart.
+ *   5. With --require-majority, at most one history acknowledges writes.
+ *   6. A restored member never stops a member that has a leader and a quorum.
+ *   7. A member never runs again on a restore that it has found to be overtaken. */
 #include "chaos/matrix/matrix_impl.h"
-
-#include <inttypes.h>
-
-static struct holdings served_by(const struct member *m)
-{
-    return holdings_of(core_kv(m->machine.core));
-}
-
-static unsigned quorum(const struct trial *t)
-{
-    return t->cell.members / 2 + 1;
-}
 
 /* --- limits ------------------------------------------------------------------------------------------------------- */
 
-static void reach_limit(struct trial *t, enum matrix_count limit)
+static struct write_set logged_by(struct member *m)
 {
-    trial_note(t, "this cell reaches a limit of any protocol");
-    trial_count(t, limit);
-    t->over = true;
+    const struct write_set applied = member_runs(m) ? member_applied(m).present : (struct write_set){0};
+    return write_set_or(applied, member_stores(m));
 }
 
 /* Raft relies on every voter's memory. A member that has lost entries unnoticed votes like one that never had them. */
-static void check_leader(struct member *leader, uint64_t last_index)
+static void check_leader(struct member *leader, uint64_t term)
 {
     struct trial *t = leader->trial;
-    unsigned forgot = 0, lack = 0;
-    if (t->origin == NULL || leader->incarnation != INCARNATION_ORIGIN || last_index >= t->origin->last_index ||
-        t->led) {
-        t->led |= leader->incarnation == INCARNATION_ORIGIN;
+    struct incarnation *history = &t->incarnations[leader->incarnation];
+    if (term <= history->term) {
         return;
     }
+    history->term = term;
+    struct write_set lacks =
+        write_set_minus(history->acknowledged, write_set_or(t->ledger.forgotten, member_applied(leader).present));
+    if (write_set_is_empty(lacks) || write_set_is_empty(lacks = write_set_minus(lacks, member_stores(leader)))) {
+        return;
+    }
+    size_t forgot = 0, lack = 0;
     each_member(m, t)
     {
-        forgot += m->forgot && m->incarnation == INCARNATION_ORIGIN;
-        lack += m->incarnation == INCARNATION_ORIGIN && (m->forgot || m->machine.slot == t->options.origin.lagging);
+        if (m->incarnation == leader->incarnation && !write_set_is_empty(write_set_minus(lacks, logged_by(m)))) {
+            forgot += m->forgot;
+            lack++;
+        }
     }
-    if (forgot > 0 && lack >= quorum(t)) {
-        reach_limit(t, COUNT_LIMIT_FORGOTTEN);
-    } else {
-        trial_fail(t, "check 2: m%u leads, but lacks acknowledged entries", leader->machine.slot);
+    if (forgot == 0 || lack < trial_quorum(t)) {
+        trial_fail(t, "check 2: m%u leads, but lacks the acknowledged writes %s", leader->machine.slot,
+                   write_set_format(lacks).text);
+        return;
     }
+    t->ledger.forgotten = write_set_or(t->ledger.forgotten, lacks);
+    ledger_excuse(t, COUNT_LIMIT_FORGOTTEN, lacks);
 }
 
-/* Why a wrong value may have replaced the right one, or MATRIX_COUNTS. A member that needs a peer's database cannot know
- * that it gets a wrong one unless another member can be compared with that peer. */
-static enum matrix_count excuse_for_wrong_value(const struct trial *t)
+/* A snapshot may replace an intact database only if the member lacks entries. */
+static void note_snapshot(struct member *sender, struct member *receiver)
 {
-    unsigned wrong = 0, sound = 0;
-    for (unsigned slot = 0; slot < t->cell.members; slot++) {
-        const enum member_state state = t->cell.states[slot];
-        wrong += state == STATE_WRONG;
-        sound += (state == STATE_INTACT || state == STATE_FORCED) && !t->members[slot].got_snapshot;
-    }
-    if (wrong == 0) {
-        return MATRIX_COUNTS;
-    }
-    if (t->options.wrong_alike && wrong >= quorum(t)) {
-        return COUNT_LIMIT_MAJORITY;
-    }
-    return sound == 0 ? COUNT_LIMIT_ONLY_SOURCE : MATRIX_COUNTS;
+    const struct holdings sent = member_applied(sender);
+    const bool lags =
+        core_raft_status(receiver->machine.core).last_index < core_raft_status(sender->machine.core).applied;
+    receiver->needed_wrong_copy |= lags && !write_set_has(&sent.right, WRITE_ALTERED);
 }
 
 static bool compares_hashes(const struct trial *t)
 {
     return t->options.scrubs && t->cell.self_heal != SELF_HEAL_OFF;
-}
-
-/* Takes the altered write out of `missing` if a limit explains its loss. */
-static uint64_t without_excused(struct trial *t, uint64_t missing)
-{
-    const enum matrix_count limit = excuse_for_wrong_value(t);
-    if ((missing & write_bit(WRITE_ALTERED)) == 0 || limit == MATRIX_COUNTS) {
-        return missing;
-    }
-    trial_count(t, limit);
-    t->required &= ~write_bit(WRITE_ALTERED);
-    return missing & ~write_bit(WRITE_ALTERED);
-}
-
-/* A member that takes its database for intact purges its WAL as usual. What it has when it learns better must last. */
-void check_excuse_purge(struct member *m)
-{
-    struct trial *t = m->trial;
-    if (!m->unaware || m->machine.volume.fault == BACKEND_LATENT) {
-        return;
-    }
-    m->unaware = false;
-    uint64_t purged = member_runs(m) ? m->held & ~member_holds(m) : 0;
-    m->held &= ~purged;
-    each_member(other, t)
-    {
-        purged &= ~other->held;
-    }
-    if (purged != 0) {
-        trial_note(t, "the writes %#" PRIx64 " were purged before the corruption was noticed", purged);
-        trial_count(t, COUNT_LIMIT_PURGED);
-        t->required &= ~purged;
-    }
 }
 
 /* --- check 1 ------------------------------------------------------------------------------------------------------ */
@@ -125,7 +81,9 @@ bool check_message(struct machine *from, struct machine *to, const struct raft_m
                    message->type == RAFT_MSG_VOTE_RESPONSE ? "votes for" : "accepts entries from", to->slot);
     }
     if (message->type == RAFT_MSG_APPEND && !t->over) {
-        check_leader(sender, message->index); /* a leader's first message names the end of its log */
+        check_leader(sender, message->term);
+    } else if (message->type == RAFT_MSG_SNAPSHOT) {
+        note_snapshot(sender, receiver);
     }
     return !t->over;
 }
@@ -166,34 +124,40 @@ static void check_history_id(struct member *m)
 static void check_reads(struct member *m)
 {
     struct trial *t = m->trial;
-    const struct holdings own = served_by(m);
-    for (unsigned number = ORIGIN_WRITES; number < t->write_count; number++) {
-        const bool acknowledged = (t->acknowledged & write_bit(number)) != 0;
-        if (acknowledged && t->writes[number].incarnation == m->incarnation && (own.right & write_bit(number)) == 0) {
-            trial_fail(t, "check 1: m%u serves reads without write %u, which its cluster acknowledged", m->machine.slot,
-                       number);
-        }
+    const struct write_set own = member_applied(m).present;
+    const struct write_set known = write_set_minus(t->ledger.acknowledged, t->ledger.forgotten);
+    const struct write_set lacks =
+        write_set_minus(write_set_and(t->incarnations[m->incarnation].acknowledged, known), own);
+    if (!write_set_is_empty(lacks)) {
+        trial_fail(t, "check 1: m%u serves reads without the writes %s, which its cluster acknowledged",
+                   m->machine.slot, write_set_format(lacks).text);
     }
-    each_member(other, t)
-    {
-        if (other->serves && other->incarnation == m->incarnation &&
-            ((served_by(other).present ^ own.present) & t->acknowledged) != 0) {
-            trial_fail(t, "check 1: m%u serves the writes %#" PRIx64 ", and m%u serves %#" PRIx64, m->machine.slot,
-                       own.present, other->machine.slot, served_by(other).present);
+    for (struct member *other = t->members; other < m; other++) {
+        if (!other->serves || other->incarnation != m->incarnation) {
+            continue;
+        }
+        const struct write_set differ = write_set_and(write_set_xor(member_applied(other).present, own), known);
+        if (!write_set_is_empty(differ)) {
+            trial_fail(t, "check 1: only one of m%u and m%u serves the writes %s", other->machine.slot, m->machine.slot,
+                       write_set_format(differ).text);
         }
     }
 }
 
-/* Clients of the first member would otherwise see an empty cluster for as long as nobody looks. */
+/* Its clients would otherwise see an empty or outdated cluster for as long as nobody looks. A member that has bootstrapped
+ * again yields to any member of its old cluster, and one that was restored or recovered yields to a leader. */
 static void check_second_cluster(struct member *m)
 {
     struct trial *t = m->trial;
     each_member(other, t)
     {
-        if (m->founded_alone && voter_count(m) == 1 && member_runs(other) && other->incarnation == INCARNATION_ORIGIN &&
-            network_link(&other->machine, &m->machine) == LINK_CONFLICT && listed_at(other, m) != NULL &&
-            other->machine.started_ms + 1000 < t->now_ms) {
-            trial_fail(t, "check 1: m%u serves a second, empty cluster, although m%u calls it", m->machine.slot,
+        if (voter_count(m) > 1 || !member_runs(other) || network_link(&other->machine, &m->machine) != LINK_CONFLICT ||
+            listed_at(other, m) == NULL || other->machine.started_ms + 1000 >= t->now_ms) {
+            continue;
+        }
+        if ((m->founded_alone && other->incarnation == INCARNATION_ORIGIN) ||
+            (t->incarnations[m->incarnation].took_over && other->serves && voter_count(other) > 1)) {
+            trial_fail(t, "check 1: m%u serves a second cluster alone, although m%u calls it", m->machine.slot,
                        other->machine.slot);
         }
     }
@@ -226,7 +190,8 @@ static const char *trouble_with(struct member *m, struct member *other)
     if (!other->serves) {
         return "does not serve";
     }
-    const bool differs = served_by(other).right != served_by(m).right;
+    const bool differs =
+        other != m && !write_set_is_empty(write_set_xor(member_applied(other).right, member_applied(m).right));
     return differs && compares_hashes(m->trial) && m->trial->scrubbed ? "has other data" : NULL;
 }
 
@@ -245,8 +210,10 @@ static void check_diagnosis(struct member *m)
     }
 }
 
+/* A member that neither serves nor reports a problem hides what it holds. */
 void check_settled(struct trial *t)
 {
+    unsigned visible = 0;
     trial_probe(t);
     each_member(m, t)
     {
@@ -258,56 +225,61 @@ void check_settled(struct trial *t)
         if (member_runs(m)) {
             check_diagnosis(m);
         }
+        visible |= m->serves || !is_healthy(m) ? member_bit(m) : 0;
     }
+    ledger_check(t, visible);
 }
 
-/* --- checks 2 and 4 ----------------------------------------------------------------------------------------------- */
-
-/* What a repair has set aside does not count. A member that neither serves nor reports a problem hides what it holds. */
-void check_nothing_destroyed(struct trial *t)
-{
-    uint64_t missing = t->required;
-    each_member(m, t)
-    {
-        missing &= m->serves ? ~served_by(m).right : UINT64_MAX;
-    }
-    each_member(m, t)
-    {
-        missing &= missing != 0 && !is_healthy(m) ? ~member_holds(m) : UINT64_MAX;
-    }
-    if (!t->over && (missing = without_excused(t, missing)) != 0) {
-        trial_fail(t, "check 2: before the operator acts, the writes %#" PRIx64 " are neither served nor kept",
-                   missing);
-    }
-}
+/* --- check 4 ------------------------------------------------------------------------------------------------------ */
 
 void check_outcome(struct trial *t)
 {
-    uint64_t everywhere = UINT64_MAX, wrong = 0;
+    const unsigned first = t->write_count;
+    bool has_wrong_value = false;
     if (t->over) {
         return;
     }
-    member_write(&t->members[0]);
-    trial_advance(t, 50);
+    trial_write(t);
     check_settled(t);
+    struct write_set everywhere = t->ledger.acknowledged;
     each_member(m, t)
     {
-        const struct holdings served = m->serves ? served_by(m) : (struct holdings){0};
-        everywhere &= served.right;
-        wrong |= served.present & ~served.right;
+        const struct holdings served = m->serves ? member_applied(m) : (struct holdings){0};
+        everywhere = write_set_and(everywhere, served.right);
+        has_wrong_value |= !write_set_is_empty(write_set_minus(served.present, served.right));
     }
-    uint64_t missing = (t->required & ~t->announced & ~everywhere) | (write_bit(t->write_count - 1) & ~everywhere);
-    if ((missing & wrong) != 0 && !compares_hashes(t)) {
-        trial_count(t, COUNT_LIMIT_UNCOMPARED);
-        missing &= ~wrong;
+    if (has_wrong_value && !compares_hashes(t)) {
+        ledger_excuse(t, COUNT_LIMIT_UNCOMPARED, altered_write());
     }
-    missing = (missing & wrong) != 0 ? without_excused(t, missing) : missing;
-    if (missing != 0) {
-        trial_fail(t, "check 4: the advice has lost the writes %#" PRIx64 " without saying so", missing);
-    }
-    if ((t->required & ~everywhere) == 0) {
+    const struct write_set last = write_set_range(first, first + t->cell.members);
+    const struct write_set missing = write_set_minus(write_set_or(ledger_owed(t), last), everywhere);
+    const struct write_set lost = write_set_minus(t->ledger.acknowledged, everywhere);
+    if (!write_set_is_empty(missing)) {
+        trial_fail(t, "check 4: in the end, some member does not serve the writes %s", write_set_format(missing).text);
+    } else if (write_set_is_empty(lost)) {
         trial_count(t, COUNT_NO_LOSS);
-    } else if ((t->required & t->announced & ~everywhere) != 0) {
+    } else if (!write_set_is_empty(write_set_minus(lost, t->ledger.excused))) {
         trial_count(t, COUNT_ANNOUNCED_LOSS);
+    }
+}
+
+/* --- check 6 ------------------------------------------------------------------------------------------------------ */
+
+void check_yield(struct machine *machine, struct machine *other)
+{
+    struct member *m = member_of(machine);
+    struct trial *t = m->trial;
+    const unsigned restore = member_of(other)->incarnation;
+    size_t connected = 1;
+    each_member(peer, t)
+    {
+        const struct kv_member *listed = listed_at(m, peer);
+        connected +=
+            peer != m && listed != NULL && !listed->learner && member_runs(peer) && listed->id == peer->machine.id;
+    }
+    if (t->incarnations[restore].took_over && restore != m->incarnation && core_has_leader(machine->core) &&
+        voter_count(m) > 1 && connected > voter_count(m) / 2) {
+        trial_fail(t, "check 6: m%u has a leader and a quorum, but stops for the restore on m%u", machine->slot,
+                   other->slot);
     }
 }

@@ -1,15 +1,14 @@
-/* The passing of time: the supervisor, scrubs, and the crashes and full disks of a cell with faults. */
+/* The passing of time: the supervisor, scrubs, and the periodic writes. */
 #include "chaos/matrix/matrix_impl.h"
 
 #include "base/budget.h"
 #include "core/restart.h"
-#include <errno.h>
 
 enum {
     LATENCY_MS = 1,
     POLL_MS = 500,
     SETTLE_MAX_MS = 120000,
-    START_CALLS = 120, /* to the disk, in a typical repair */
+    WRITES_PER_SLOWDOWN = 48, /* a long run must not use up its writes */
 };
 
 /* --- the supervisor ----------------------------------------------------------------------------------------------- */
@@ -23,9 +22,13 @@ void member_stop(struct member *m)
     m->stopped = true;
 }
 
-static void plan_crash_at_start(struct member *m)
+void trial_stop_all(struct trial *t)
 {
-    memory_fs_fail(m->machine.volume.disk, 1 + random_below(&m->trial->random, START_CALLS), -EIO, true);
+    trial_note(t, "operator: stops all members");
+    each_member(m, t)
+    {
+        member_stop(m);
+    }
 }
 
 void member_start(struct member *m)
@@ -35,41 +38,7 @@ void member_start(struct member *m)
     m->stopped = false;
     m->machine.start_ms = t->now_ms;
     if (t->faults_left > 0 && random_below(&t->random, 2) == 0) {
-        plan_crash_at_start(m);
-    }
-}
-
-/* --- faults ------------------------------------------------------------------------------------------------------- */
-
-void trial_plan_faults(struct trial *t, unsigned count)
-{
-    t->faults_left = t->cell.faults ? count : 0;
-    t->fault_ms = t->now_ms + random_below(&t->random, random_below(&t->random, 2) == 0 ? 100 : 4000);
-}
-
-static void strike(struct trial *t)
-{
-    struct member *m = &t->members[random_below(&t->random, t->cell.members)];
-    struct memory_fs *disk = m->machine.volume.disk;
-    trial_plan_faults(t, t->faults_left - 1);
-    if (m->stopped) {
-        return;
-    }
-    if (random_below(&t->random, 3) == 0) {
-        trial_note(t, "m%u has a full disk", m->machine.slot);
-        trial_count(t, COUNT_FULL_DISK);
-        memory_fs_space(disk, memory_fs_used(disk) + random_below(&t->random, 2) * random_below(&t->random, 4000));
-        m->full_until_ms = t->now_ms + 500 + random_below(&t->random, 8000);
-        return;
-    }
-    trial_count(t, COUNT_CRASH);
-    if (member_runs(m)) {
-        trial_note(t, "m%u loses power", m->machine.slot);
-        machine_kill(&m->machine);
-        memory_fs_crash(disk, random_next(&t->random));
-        m->machine.start_ms = t->now_ms + random_below(&t->random, 2000);
-    } else {
-        plan_crash_at_start(m);
+        fault_crash(m);
     }
 }
 
@@ -82,11 +51,13 @@ static void tick_member(struct member *m, bool is_new_second)
         m->full_until_ms = 0;
         memory_fs_space(m->machine.volume.disk, UINT64_MAX);
     }
+    if (machine_is_paused(&m->machine)) {
+        return;
+    }
     if (member_runs(m) && now_ms >= m->scrub_ms) {
         m->scrub_ms = HOST_NEVER;
         machine_scrub(&m->machine);
     }
-    check_excuse_purge(m);
     machine_tick(&m->machine);
     if (member_runs(m) && is_new_second) {
         vitals_second(&m->vitals);
@@ -101,6 +72,7 @@ static uint64_t next_event_ms(struct trial *t)
     {
         next_ms = earlier(next_ms, machine_deadline(&m->machine));
     }
+    next_ms = earlier(next_ms, t->write_ms);
     next_ms = t->faults_left > 0 ? earlier(next_ms, t->fault_ms) : next_ms;
     return next_ms > t->now_ms ? next_ms : t->now_ms + LATENCY_MS;
 }
@@ -112,12 +84,19 @@ void trial_advance(struct trial *t, uint64_t ms)
         const bool is_new_second = t->now_ms >= t->second_ms;
         t->second_ms = is_new_second ? t->now_ms + 1000 : t->second_ms;
         if (t->faults_left > 0 && t->now_ms >= t->fault_ms) {
-            strike(t);
+            fault_strike(t);
+        }
+        if (t->now_ms >= t->write_ms) {
+            t->write_ms = t->now_ms + t->options.write_ms * (1 + t->write_count / WRITES_PER_SLOWDOWN);
+            trial_send_writes(t);
         }
         network_deliver(&t->network);
         each_member(m, t)
         {
             tick_member(m, is_new_second);
+            if (t->ledger.is_due) {
+                ledger_check(t, trial_slots(t));
+            }
         }
     }
 }
@@ -129,6 +108,17 @@ static uint64_t mix(uint64_t hash, uint64_t value)
     return (hash + value) * UINT64_C(0x9e3779b97f4a7c15) ^ hash >> 29;
 }
 
+static uint64_t membership_signature(const struct machine *machine)
+{
+    size_t count;
+    uint64_t hash = 0;
+    const struct kv_member *members = kv_members(core_kv(machine->core), &count);
+    for (size_t i = 0; i < count; i++) {
+        hash = mix(mix(hash, members[i].id), members[i].client_url_count << 1 | members[i].learner);
+    }
+    return hash;
+}
+
 /* A member that exits for the same reason after every start counts as unchanged. */
 static uint64_t signature(const struct member *m)
 {
@@ -138,7 +128,7 @@ static uint64_t signature(const struct member *m)
         return mix(mix(machine->last_exit, machine->verdict.result), machine->verdict.decision.advice);
     }
     const struct raft_status raft = core_raft_status(machine->core);
-    return mix(mix(mix(machine->started_ms, raft.leader), raft.applied),
+    return mix(mix(mix(machine->started_ms, raft.leader), membership_signature(machine)),
                (uint64_t)core_restart_decision(machine->core) << 2 | raft.quorum_full << 1 | core_ready(machine->core));
 }
 
@@ -146,10 +136,10 @@ static uint64_t signature(const struct member *m)
 static uint64_t patience_ms(const struct member *m)
 {
     const struct machine *machine = &m->machine;
-    if (m->stopped) {
+    if (m->stopped && !fault_lasts(m)) {
         return 0;
     }
-    if (m->full_until_ms != 0 || m->trial->faults_left > 0 || (member_runs(m) && m->scrub_ms != HOST_NEVER) ||
+    if (fault_lasts(m) || m->trial->faults_left > 0 || (member_runs(m) && m->scrub_ms != HOST_NEVER) ||
         (!member_runs(m) && machine->verdict.result == START_FAILED)) {
         return SETTLE_MAX_MS;
     }
@@ -176,7 +166,7 @@ void trial_settle(struct trial *t)
         uint64_t all = 1 + t->faults_left, wait_ms = 0;
         each_member(m, t)
         {
-            all = mix(mix(all, signature(m)), m->full_until_ms);
+            all = mix(mix(all, signature(m)), fault_lasts(m));
             wait_ms = patience_ms(m) > wait_ms ? patience_ms(m) : wait_ms;
         }
         changed_ms = all != before ? t->now_ms : changed_ms;

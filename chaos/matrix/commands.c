@@ -1,4 +1,4 @@
-/* The operator's commands: kedgectl's changes of members, --force-new-cluster and kedgeutl's restore. */
+/* The operator's commands: kedgectl's changes of members and alarms, and moving a member's data away. */
 #include "chaos/matrix/matrix_impl.h"
 
 #include "base/error.h"
@@ -21,6 +21,7 @@ static int await(struct member *at, struct core_request *request)
     }
     if (*result == PENDING) {
         core_cancel(at->machine.core, request);
+        return ERR_TIMEOUT;
     }
     return *result;
 }
@@ -113,13 +114,30 @@ bool command_promote(struct member *home, struct member *m)
     return change_members(home, m, CHANGE_PROMOTE) || m->trial->now_ms != begun_ms;
 }
 
-static void empty_directory(struct member *m)
+/* The advice says to stop a member of another history that still serves. */
+static void accept_loss(struct member *home, struct member *m, enum loss loss)
 {
+    if (loss == LOSS_OF_HISTORY && member_runs(m) && core_has_leader(m->machine.core)) {
+        member_stop(m);
+    }
+    if (loss != LOSS_NONE) {
+        const struct write_set own = member_stores(m);
+        trial_count(m->trial, loss == LOSS_OF_VALUE ? COUNT_CHOOSE_DATA : COUNT_CHOOSE_HISTORY);
+        ledger_permit(m->trial, loss == LOSS_OF_VALUE ? write_set_and(own, altered_write())
+                                                      : write_set_minus(own, member_applied(home).right));
+    }
+}
+
+void command_move_data(struct member *m, struct write_set kept)
+{
+    trial_note(m->trial, "operator: moves the data directory of m%u away", m->machine.slot);
+    trial_count(m->trial, COUNT_CHOOSE_HISTORY);
     member_stop(m);
-    volume_free(&m->machine.volume);
-    m->machine.volume = volume_new();
-    m->incarnation = INCARNATION_NONE;
-    m->forgot = m->founded_alone = false;
+    ledger_permit(m->trial, write_set_minus(member_stores(m), kept));
+    member_empty(m);
+    if (m->machine.flags.initial == member_bit(m)) {
+        m->machine.flags.initial = trial_slots(m->trial);
+    }
 }
 
 static void take_printed_flags(struct member *home, struct member *m)
@@ -128,10 +146,11 @@ static void take_printed_flags(struct member *home, struct member *m)
     m->machine.flags.joins = true;
 }
 
-bool command_rejoin(struct member *home, struct member *m, bool learner)
+bool command_rejoin(struct member *home, struct member *m, bool learner, enum loss loss)
 {
+    accept_loss(home, m, loss);
     trial_count(m->trial, COUNT_REJOIN);
-    empty_directory(m);
+    member_empty(m);
     const struct kv_member *listed = listed_at(home, m);
     const bool is_added = listed != NULL && listed->client_url_count == 0 && listed->name[0] == '\0';
     if (!is_added && ((listed != NULL && !change_members(home, m, CHANGE_REMOVE)) ||
@@ -157,15 +176,18 @@ static bool can_spare(struct member *home, struct member *old)
 }
 
 /* The operator's next rounds promote the learner. A member that runs exits automatically. */
-bool command_replace(struct member *home, struct member *m)
+bool command_replace(struct member *home, struct member *m, enum loss loss)
 {
     struct trial *t = m->trial;
     const struct kv_member *listed = listed_at(home, m);
-    if (listed == NULL || (listed->learner ? !m->stopped : !can_spare(home, m))) {
+    const bool is_last_expected =
+        is_expected_by(home, m) && (size_t)__builtin_popcount(listed_slots(home)) == voter_count(home) + 1;
+    if (listed == NULL || (listed->learner ? !m->stopped && !is_last_expected : !can_spare(home, m))) {
         return false;
     }
+    accept_loss(home, m, loss);
     trial_count(t, COUNT_REPLACE);
-    if (!listed->learner && !change_members(home, m, CHANGE_REMOVE)) {
+    if ((!listed->learner || is_last_expected) && !change_members(home, m, CHANGE_REMOVE)) {
         return true;
     }
     if (listed_at(home, m) == NULL && !change_members(home, m, CHANGE_ADD_LEARNER)) {
@@ -173,7 +195,7 @@ bool command_replace(struct member *home, struct member *m)
         return true;
     }
     if (t->cell.self_heal == SELF_HEAL_OFF) {
-        empty_directory(m);
+        member_empty(m);
     }
     if (t->options.takes_flags) {
         take_printed_flags(home, m);
@@ -182,68 +204,4 @@ bool command_replace(struct member *home, struct member *m)
         member_start(m);
     }
     return true;
-}
-
-/* --- new clusters ------------------------------------------------------------------------------------------------- */
-
-static void stop_all(struct trial *t)
-{
-    each_member(m, t)
-    {
-        member_stop(m);
-    }
-}
-
-void command_force(struct member *m)
-{
-    trial_note(m->trial, "operator: stops all members, and starts m%u with --force-new-cluster", m->machine.slot);
-    trial_count(m->trial, COUNT_FORCE);
-    stop_all(m->trial);
-    volume_allow_forcing(&m->machine.volume);
-    m->machine.flags.forces = true;
-    member_start(m);
-}
-
-/* `kedgeutl restore` on one machine. It knows the latest member IDs only if that machine's database is readable. The
- * operator may run it on more machines by mistake. */
-static void take_over(struct trial *t, const struct buffer *snapshot, unsigned slots)
-{
-    struct snapshot_takeover takeover = {.cluster_id = t->origin->cluster_id,
-                                         .command_ms = HOST_EPOCH_MS + (int64_t)t->now_ms};
-    const bool repeats = random_below(&t->random, 3) == 0;
-    bool restored = false;
-    trial_note(t, "operator: stops all members, and lets %s of the slots %#x take over", repeats ? "each" : "one",
-               slots);
-    trial_count(t, COUNT_TAKEOVER);
-    stop_all(t);
-    each_member(m, t)
-    {
-        if ((slots >> m->machine.slot & 1) != 0) {
-            if (!restored || repeats) {
-                member_restore(m, snapshot, slots, t->incarnations++, &takeover);
-            }
-            restored = true;
-            m->machine.flags.forces = false;
-            member_start(m);
-        }
-    }
-}
-
-void command_restore(struct trial *t, const struct buffer *snapshot, unsigned slots)
-{
-    if (t->cell.self_heal != SELF_HEAL_OFF && random_below(&t->random, 2) == 0) {
-        take_over(t, snapshot, slots);
-        return;
-    }
-    const unsigned incarnation = t->incarnations++;
-    trial_note(t, "operator: stops all members, and restores the slots %#x", slots);
-    stop_all(t);
-    each_member(m, t)
-    {
-        if ((slots >> m->machine.slot & 1) != 0) {
-            member_restore(m, snapshot, slots, incarnation, NULL);
-            m->machine.flags.forces = false;
-            member_start(m);
-        }
-    }
 }

@@ -17,7 +17,7 @@ struct totals {
 
 static char command[CELL_NAME_BYTES + 100];
 
-/* A check of the product ends the process. */
+/* A check of the product, or a crash, ends the process. */
 static void aborted(int number)
 {
     static const char text[] = "matrix: FAILED: a check ended it\n";
@@ -60,7 +60,7 @@ static double cpu_seconds(void)
 static void run_sample(const struct matrix_request *request, struct totals *totals)
 {
     for (uint64_t seed = request->seed; totals->failures < FAILURES_MAX; seed++) {
-        const struct cell cell = cell_sample(request->members, seed);
+        const struct cell cell = (request->mistakes ? cell_sample_mistake : cell_sample)(request->members, seed);
         run_cell(&cell, seed, request->verbose, totals);
         if (request->seconds > 0 ? cpu_seconds() >= request->seconds : totals->cells == request->seeds) {
             return;
@@ -101,6 +101,7 @@ int matrix_run(const struct matrix_request *request)
         return 2;
     }
     signal(SIGABRT, aborted);
+    sigaction(SIGSEGV, &(struct sigaction){.sa_handler = aborted, .sa_flags = (int)SA_RESETHAND}, NULL);
     /* Otherwise the large buffers of each start cost more in page faults than the start itself. */
     mallopt(M_MMAP_THRESHOLD, 32 << 20);
     mallopt(M_TRIM_THRESHOLD, 256 << 20);
@@ -118,7 +119,7 @@ int matrix_run(const struct matrix_request *request)
 
 void matrix_run_seed(const struct sim_config *config, struct sim_result *result)
 {
-    const struct cell cell = cell_sample(config->members, config->seed);
+    const struct cell cell = (config->mistakes ? cell_sample_mistake : cell_sample)(config->members, config->seed);
     char name[CELL_NAME_BYTES];
     struct sim_result run;
     cell_name(&cell, name);

@@ -10,8 +10,9 @@ struct matrix_request {
     unsigned members;
     uint64_t seed;    /* decides each cell's options */
     const char *cell; /* only this one */
-    uint64_t seeds; /* a sample: one random cell for each of so many seeds, half of them with crashes and full disks */
-    double seconds; /* the same, for so much CPU time */
+    uint64_t seeds;   /* a sample: one random cell for each of so many seeds, half of them with faults */
+    double seconds;   /* the same, for so much CPU time */
+    bool mistakes;    /* the sample is of restores and recoveries that go wrong */
     bool verbose;
 };
 

@@ -1,12 +1,11 @@
 /* The operator wants every machine in one healthy cluster, and knows only what kedge prints: the advice of a member that
  * does not start, the last words of one that exits, and the findings of `kedgectl status`. Each round takes one step.
  *
- * A step whose advice names a loss adds that loss to trial.announced. Any other loss fails check 4. */
+ * A step whose advice names a loss passes it to the command, which enters it in the ledger. */
 #include "chaos/matrix/matrix_impl.h"
 
 #include "core/health/histories.h"
 #include "core/restart.h"
-#include <inttypes.h>
 
 enum { ROUNDS_MAX = 40, IDLE_ROUNDS_MAX = 12, ROUNDS_WITH_FAULTS = 3, DIFFERENCES_MAX = 4 };
 
@@ -27,72 +26,13 @@ static struct member *member_named(struct trial *t, const char *name)
     return &t->members[name[1] - '0'];
 }
 
-/* --- losses ------------------------------------------------------------------------------------------------------- */
-
-static void announce(struct trial *t, uint64_t lost)
+/* `kedgectl status` shows both IDs of a running member, and the server log those of its last run. */
+static enum loss loss_by_ids(const struct round *r, const struct member *m)
 {
-    lost &= t->required & ~t->announced;
-    t->announced |= lost;
-    if (lost != 0) {
-        trial_note(t, "operator: accepts the loss of the writes %#" PRIx64, lost);
-    }
-}
-
-static uint64_t data_of(struct member *m)
-{
-    return m->serves ? holdings_of(core_kv(m->machine.core)).right : member_holds(m);
-}
-
-static void give_up_for(struct member *m, struct member *kept)
-{
-    announce(m->trial, data_of(m) & ~data_of(kept));
-}
-
-/* The operator keeps the running cluster, in the knowledge that this member has another history. */
-static void give_up_history(struct round *r, struct member *m)
-{
-    r->trial->kept = r->home->incarnation;
-    trial_count(r->trial, COUNT_CHOOSE_HISTORY);
-    give_up_for(m, r->home);
-}
-
-/* --- new clusters ------------------------------------------------------------------------------------------------- */
-
-/* Each of these loses the writes that its source lacks. */
-
-static bool force(struct member *m)
-{
-    announce(m->trial, ~member_holds(m));
-    m->trial->kept = m->trial->incarnations;
-    command_force(m);
-    return true;
-}
-
-static bool restore_files(struct member *m, unsigned slots)
-{
-    struct backend *backend = member_recover(m);
-    struct buffer snapshot = {0};
-    if (backend == NULL || m->machine.volume.fault != BACKEND_SOUND) {
-        backend_close(backend);
-        return false;
-    }
-    trial_count(m->trial, COUNT_RESTORE_FILES);
-    announce(m->trial, ~member_holds(m));
-    memory_snapshot_of(backend, &snapshot);
-    m->trial->kept = m->trial->incarnations;
-    command_restore(m->trial, &snapshot, slots);
-    backend_close(backend);
-    buffer_free(&snapshot);
-    return true;
-}
-
-static bool restore_backup(struct trial *t, unsigned slots)
-{
-    trial_count(t, COUNT_RESTORE_BACKUP);
-    announce(t, ~(write_bit(WRITE_AFTER_BACKUP) - 1));
-    t->kept = t->incarnations;
-    command_restore(t, &t->origin->backup, slots);
-    return true;
+    const struct machine *own = &m->machine, *kept = &r->home->machine;
+    return own->cluster_id != kept->cluster_id || peer_identities_conflict(own->identity, kept->identity)
+               ? LOSS_OF_HISTORY
+               : LOSS_NONE;
 }
 
 static bool keeps_exiting(const struct member *m, enum machine_exit exit)
@@ -142,7 +82,7 @@ static bool start_new_member(struct round *r)
     {
         const struct kv_member *listed = is_reported && m->stopped ? listed_at(r->home, m) : NULL;
         if (listed != NULL && listed->name[0] == '\0') {
-            return command_rejoin(r->home, m, listed->learner);
+            return command_rejoin(r->home, m, listed->learner, LOSS_NONE);
         }
     }
     return false;
@@ -178,6 +118,27 @@ static const struct history_side *choose_side(struct trial *t, struct histories 
     return &histories.sides[random_below(&t->random, histories.count)];
 }
 
+/* The restored member's files still equal its source. */
+static bool repeat_restore(struct member *keeper, struct histories histories, const struct history_side *kept)
+{
+    trial_stop_all(keeper->trial);
+    for (const struct history_side *side = histories.sides; side < histories.sides + histories.count; side++) {
+        for (size_t i = 0; side != kept && i < side->count; i++) {
+            command_move_data(member_named(keeper->trial, side->members[i]->name), member_holds(keeper));
+        }
+    }
+    (void)start_over_from_files(keeper, trial_slots(keeper->trial));
+    return true;
+}
+
+static bool give_way(struct member *m, struct member *keeper)
+{
+    m->trial->kept = keeper->incarnation;
+    command_move_data(m, member_applied(keeper).right);
+    member_start(m);
+    return true;
+}
+
 /* The steps of histories_advice. */
 static bool keep_history(struct round *r, struct histories histories)
 {
@@ -187,14 +148,22 @@ static bool keep_history(struct round *r, struct histories histories)
     if (!member_runs(keeper) || (kept->has_quorum && !keeper->serves)) {
         return false;
     }
+    if (loser == keeper) {
+        trial_fail(t, "check 4: the status shows m%u in two histories", keeper->machine.slot);
+        return true;
+    }
     trial_note(t, "operator: keeps the history of m%u", keeper->machine.slot);
     trial_count(t, COUNT_CHOOSE_HISTORY);
     if (!kept->has_quorum) {
-        return force(keeper);
+        return kept->members[0]->standing->pending ? repeat_restore(keeper, histories, kept)
+                                                   : start_over_by_force(keeper);
+    }
+    if (is_expected_by(keeper, loser)) {
+        return give_way(loser, keeper);
     }
     t->kept = keeper->incarnation;
-    give_up_for(loser, keeper);
-    return listed_at(keeper, loser) != NULL ? command_replace(keeper, loser) : command_rejoin(keeper, loser, true);
+    return listed_at(keeper, loser) != NULL ? command_replace(keeper, loser, LOSS_OF_HISTORY)
+                                            : command_rejoin(keeper, loser, true, LOSS_OF_HISTORY);
 }
 
 static bool end_conflict(struct round *r)
@@ -227,22 +196,21 @@ static bool drop_wrong_member(struct round *r, struct member *wrong)
     struct member *right = serving_other_than(r, wrong);
     trial_note(t, "operator: takes m%u for the wrong member", wrong->machine.slot);
     trial_count(t, COUNT_CHOOSE_DATA);
-    announce(t, data_of(wrong) & write_bit(WRITE_ALTERED));
     member_stop(wrong);
-    if (right != NULL && ++t->differences <= DIFFERENCES_MAX && command_replace(right, wrong)) {
+    if (right != NULL && ++t->differences <= DIFFERENCES_MAX && command_replace(right, wrong, LOSS_OF_VALUE)) {
         return true;
     }
     right = right != NULL ? right : survivor(t, wrong);
-    if (right != NULL && restore_files(right, trial_slots(t))) {
+    if (right != NULL && start_over_from_files(right, trial_slots(t))) {
         return true;
     }
     each_member(m, t)
     {
-        if (!m->stopped && keeps_exiting(m, EXIT_DIFFERS) && restore_files(m, trial_slots(t))) {
+        if (!m->stopped && keeps_exiting(m, EXIT_DIFFERS) && start_over_from_files(m, trial_slots(t))) {
             return true;
         }
     }
-    return restore_backup(t, trial_slots(t));
+    return start_over_from_backup(wrong, trial_slots(t));
 }
 
 static bool end_difference(struct round *r)
@@ -276,12 +244,12 @@ static bool end_corruption(struct round *r)
             return true;
         }
         if (decision == RESTART_IMPOSSIBLE || (decision == RESTART_DISABLED && other == NULL)) {
-            return restore_backup(r->trial, m->machine.flags.initial);
+            return start_over_from_backup(m, m->machine.flags.initial);
         }
         if (other != NULL &&
             (decision == RESTART_DISABLED || decision == RESTART_WAIT_SOURCE || decision == RESTART_WAIT_LIMIT)) {
             member_stop(m);
-            if (command_replace(other, m)) {
+            if (command_replace(other, m, LOSS_NONE)) {
                 return true;
             }
             member_start(m);
@@ -335,7 +303,7 @@ static bool correct_flags(struct round *r, struct member *m)
     if ((m->machine.verdict.listed >> m->machine.slot & 1) != 0) {
         return take_cluster_flags(m, m->machine.verdict.listed);
     }
-    return r->home != NULL && command_rejoin(r->home, m, false);
+    return r->home != NULL && command_rejoin(r->home, m, false, LOSS_NONE);
 }
 
 static bool move_files(struct member *m, enum start_advice step)
@@ -361,10 +329,20 @@ static bool return_to_cluster(struct round *r, struct member *m, enum start_advi
     if (!others_have_quorum(r, m) || means_others) {
         return false;
     }
-    if (verdict->foreign) {
-        give_up_history(r, m);
+    const enum loss loss = verdict->foreign ? LOSS_OF_HISTORY : LOSS_NONE;
+    r->trial->kept = verdict->foreign ? r->home->incarnation : r->trial->kept;
+    return step == ADVICE_REPLACE ? command_replace(r->home, m, loss) : command_rejoin(r->home, m, false, loss);
+}
+
+static bool move_data(struct round *r, struct member *m)
+{
+    each_member(other, r->trial)
+    {
+        if (member_runs(other) && other->machine.identity.history == m->machine.verdict.history && !prefers_own(r, m)) {
+            return give_way(m, other);
+        }
     }
-    return step == ADVICE_REPLACE ? command_replace(r->home, m) : command_rejoin(r->home, m, false);
+    return false;
 }
 
 /* False if the step's condition does not hold. The supervisor has started the others, and no flag names a bootstrap file. */
@@ -380,17 +358,19 @@ static bool take_step(struct round *r, struct member *m, enum start_advice step)
         return move_files(m, step);
     case ADVICE_JOIN_FLAGS:
         return take_cluster_flags(m, m->machine.verdict.listed);
+    case ADVICE_MOVE_DATA:
+        return move_data(r, m);
     case ADVICE_REPLACE:
     case ADVICE_REJOIN:
         return return_to_cluster(r, m, step);
     case ADVICE_FORCE_SURVIVOR:
-        return is_alone && best != NULL && force(best);
+        return is_alone && best != NULL && start_over_from_survivor(best);
     case ADVICE_FORCE_HERE:
-        return is_alone && force(m);
+        return is_alone && start_over_by_force(m);
     case ADVICE_RESTORE_FILES:
-        return is_alone && restore_files(m, m->machine.flags.initial);
+        return is_alone && start_over_from_files(m, m->machine.flags.initial);
     case ADVICE_RESTORE_BACKUP:
-        return is_alone && restore_backup(r->trial, m->machine.flags.initial);
+        return is_alone && start_over_from_backup(m, m->machine.flags.initial);
     default:
         return false;
     }
@@ -418,13 +398,9 @@ static bool follow_last_words(struct round *r)
     each_member(m, r->trial)
     {
         if (r->home != NULL && m != r->home && (keeps_exiting(m, EXIT_REMOVED) || keeps_exiting(m, EXIT_DIFFERS))) {
-            if (m->incarnation != r->home->incarnation && keeps_exiting(m, EXIT_REMOVED)) {
-                give_up_history(r, m);
-            } else if (keeps_exiting(m, EXIT_DIFFERS)) {
-                trial_count(r->trial, COUNT_CHOOSE_DATA);
-                announce(r->trial, data_of(m) & write_bit(WRITE_ALTERED));
-            }
-            return command_rejoin(r->home, m, false);
+            r->trial->kept = r->home->incarnation;
+            return command_rejoin(r->home, m, false,
+                                  keeps_exiting(m, EXIT_DIFFERS) ? LOSS_OF_VALUE : loss_by_ids(r, m));
         }
     }
     return false;
@@ -441,18 +417,21 @@ static bool bring_back(struct round *r, bool listed)
         if (r->home == NULL || m == r->home || (listed_at(r->home, m) != NULL) != listed) {
             continue;
         }
+        if (m->stopped && is_expected_by(r->home, m)) {
+            member_start(m);
+            return true;
+        }
         if (m->stopped) {
             const bool is_empty = m->incarnation == INCARNATION_NONE;
-            return (listed && is_empty && command_replace(r->home, m)) || command_rejoin(r->home, m, true);
+            return (listed && is_empty && command_replace(r->home, m, LOSS_NONE)) ||
+                   command_rejoin(r->home, m, true, LOSS_NONE);
         }
         const bool has_no_step =
             member_runs(m) || (m->incarnation != INCARNATION_NONE && m->machine.verdict.decision.advice != 0);
         if (has_no_step && (m->incarnation != r->home->incarnation || !listed)) {
             trial_note(r->trial, "operator: finds m%u outside the cluster", m->machine.slot);
-            if (m->incarnation != r->home->incarnation) {
-                give_up_history(r, m);
-            }
-            return command_rejoin(r->home, m, true);
+            r->trial->kept = r->home->incarnation;
+            return command_rejoin(r->home, m, true, loss_by_ids(r, m));
         }
     }
     return false;
@@ -473,7 +452,25 @@ static bool recover_quorum(struct round *r)
     if (r->home != NULL || !(is_reported || all_stopped)) {
         return false;
     }
-    return best != NULL ? force(best) : restore_backup(r->trial, trial_slots(r->trial));
+    return best != NULL ? start_over_from_survivor(best)
+                        : start_over_from_backup(r->trial->members, trial_slots(r->trial));
+}
+
+/* Every host has been started, and its advice has had its turn. So the missing ones count as lost. */
+static bool end_wait(struct round *r)
+{
+    each_member(m, r->trial)
+    {
+        struct source files;
+        if (status_finding(status_at(r, m), FINDING_RESTORE_WAITING) != NULL && r->home == NULL &&
+            source_of(m, &files)) {
+            r->trial->kept = command_take_over(m, &files, false) ? m->incarnation : r->trial->kept;
+            start_over_with(m);
+            buffer_free(&files.snapshot);
+            return true;
+        }
+    }
+    return false;
 }
 
 /* --- rounds ------------------------------------------------------------------------------------------------------- */
@@ -494,18 +491,11 @@ static void look(struct round *r)
     }
 }
 
-/* Past elections stay a finding for ten minutes, whatever the operator does. */
-static bool is_well(const struct status *status)
-{
-    return status->diagnosis.healthy ||
-           (status->diagnosis.finding_count == 1 && status_finding(status, FINDING_LEADER_UNSTABLE) != NULL);
-}
-
 static bool is_done(struct round *r)
 {
     each_member(m, r->trial)
     {
-        if (!m->serves || m->incarnation != r->home->incarnation || !is_well(status_at(r, m))) {
+        if (!m->serves || m->incarnation != r->home->incarnation || !status_is_well(status_at(r, m))) {
             return false;
         }
     }
@@ -518,7 +508,7 @@ static bool is_electing(struct round *r)
     each_member(m, r->trial)
     {
         size_t connected = 0;
-        if (!member_runs(m) || m->serves) {
+        if (!member_runs(m) || m->serves || !core_raft_status(m->machine.core).voter) {
             continue;
         }
         each_member(peer, r->trial)
@@ -546,7 +536,7 @@ static bool take_a_step(struct round *r)
            follow_start_advice(r, ADVICE_CORRECT, ADVICE_REJOIN) || follow_last_words(r) ||
            (!is_electing(r) && follow_start_advice(r, ADVICE_FORCE_SURVIVOR, ADVICE_RESTORE_BACKUP)) ||
            bring_back(r, true) || bring_back(r, false) || end_corruption(r) || end_alarm(r) ||
-           (!is_electing(r) && recover_quorum(r));
+           (!is_electing(r) && (recover_quorum(r) || end_wait(r)));
 }
 
 static const char *complaint(struct round *r)
@@ -562,7 +552,7 @@ static const char *complaint(struct round *r)
     }
     each_member(m, r->trial)
     {
-        if (member_runs(m) && !status_at(r, m)->diagnosis.healthy) {
+        if (member_runs(m) && !status_is_well(status_at(r, m))) {
             return status_at(r, m)->diagnosis.sentence;
         }
     }
@@ -589,6 +579,7 @@ void operator_recover(struct trial *t)
             }
             steps += stepped;
             idle = stepped ? 0 : idle + 1;
+            trial_write(t);
             trial_advance(t, 1000 * (uint64_t)idle);
             trial_settle(t);
             trial_scrub(t);

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include <stdlib.h>
 
-enum { ORIGINS_MAX = 16 * (MACHINES_MAX + 1) * MACHINES_MAX };
+enum { ORIGINS_MAX = CLOCK_PATTERNS * 16 * (MACHINES_MAX + 1) * MACHINES_MAX };
 
 static struct origin *origins[ORIGINS_MAX];
 
@@ -13,7 +13,7 @@ static size_t number_of(const struct origin_options *o)
 {
     const unsigned flags =
         (o->grown ? 1U : 0) | (o->short_wal ? 2U : 0) | (o->keeps_spare ? 4U : 0) | (o->stored ? 8U : 0);
-    return flags + 16 * (o->lagging + (MACHINES_MAX + 1) * (o->members - 1));
+    return o->clocks + CLOCK_PATTERNS * (flags + 16 * (o->lagging + (MACHINES_MAX + 1) * (o->members - 1)));
 }
 
 static void start_cluster(struct trial *t)
@@ -22,13 +22,16 @@ static void start_cluster(struct trial *t)
     each_member(m, t)
     {
         m->machine.volume = volume_new();
+    }
+    each_member(m, t)
+    {
         m->machine.flags.initial = t->cell.grown ? 1 : trial_slots(t);
         if (m == first || !t->cell.grown) {
             member_start(m);
             continue;
         }
         trial_settle(t);
-        CHECK(command_rejoin(first, m, true));
+        CHECK(command_rejoin(first, m, true, LOSS_NONE));
         trial_settle(t);
         CHECK(command_promote(first, m));
     }
@@ -70,7 +73,9 @@ static void live(struct trial *t, struct origin *origin)
     const struct origin_options *options = &t->options.origin;
     struct buffer unused = {0};
     write_until(t, WRITE_AFTER_BACKUP);
-    store_all(t, &origin->backup);
+    store_all(t, &origin->backup.snapshot);
+    origin->backup.revision = kv_revision(core_kv(t->members->machine.core));
+    origin->backup.writes = t->ledger.acknowledged;
     write_until(t, WRITE_AFTER_COPY);
     store_all(t, &unused);
     each_member(m, t)
@@ -87,7 +92,6 @@ static void live(struct trial *t, struct origin *origin)
         store_all(t, &unused);
     }
     origin->cluster_id = any_but_lagging(t)->machine.cluster_id;
-    origin->last_index = core_raft_status(any_but_lagging(t)->machine.core).commit;
     buffer_free(&unused);
 }
 
@@ -99,7 +103,9 @@ static struct origin *make_origin(const struct origin_options *options)
     struct trial *t = trial_new(&cell, &(struct cell_options){.origin = *options}, number_of(options), false, &result);
     start_cluster(t);
     live(t, origin);
-    CHECK(!result.failed && t->acknowledged == write_bit(ORIGIN_WRITES) - 1, "the origin fails: %s", result.message);
+    CHECK(!result.failed &&
+              write_set_is_empty(write_set_xor(t->ledger.acknowledged, write_set_range(0, ORIGIN_WRITES))),
+          "the origin fails: %s", result.message);
     each_member(m, t)
     {
         kill_member(m);
@@ -126,7 +132,7 @@ void origins_free(void)
         for (size_t slot = 0; *origin != NULL && slot < MACHINES_MAX; slot++) {
             volume_free(&(*origin)->volumes[slot]);
             volume_free(&(*origin)->old_volumes[slot]);
-            buffer_free(&(*origin)->backup);
+            buffer_free(&(*origin)->backup.snapshot);
         }
         free(*origin);
         *origin = NULL;

@@ -114,24 +114,33 @@ static void lose_end(struct member *m)
 
 /* --- a member ----------------------------------------------------------------------------------------------------- */
 
-void member_restore(struct member *m, const struct buffer *snapshot, unsigned slots, unsigned incarnation,
-                    const struct snapshot_takeover *takeover)
+void member_empty(struct member *m)
+{
+    member_stop(m);
+    volume_free(&m->machine.volume);
+    m->machine.volume = volume_new();
+    m->incarnation = m->overtaken = INCARNATION_NONE;
+    m->forgot = m->founded_alone = false;
+    m->trial->ledger.is_due = true;
+}
+
+size_t member_restore(struct member *m, const struct source *source, unsigned slots, unsigned incarnation,
+                      struct snapshot_restore_config config)
 {
     struct arena arena = {0};
     struct snapshot_memory memory;
     struct snapshot_restore_result result;
-    snapshot_memory_init(&memory, buffer_bytes(snapshot));
+    snapshot_memory_init(&memory, buffer_bytes(&source->snapshot));
     volume_free(&m->machine.volume);
-    const struct snapshot_restore_config config = {
-        .source = &memory.source,
-        .skip_hash_check = true,
-        .takeover = takeover,
-        .token = takeover != NULL ? arena_printf(&arena, "takeover-%u", incarnation) : NULL};
+    config.source = &memory.source;
+    config.skip_hash_check = true;
     const char *error = machine_restore(&m->machine, slots, config, &m->machine.volume, &result, &arena);
     CHECK(error == NULL, "%s", error);
     m->incarnation = incarnation;
     m->forgot = m->founded_alone = false;
+    m->trial->ledger.is_due = true;
     arena_free(&arena);
+    return result.member_count;
 }
 
 void member_give_state(struct member *m, enum member_state state)
@@ -154,6 +163,7 @@ void member_give_state(struct member *m, enum member_state state)
     } else if (state == STATE_WAL_END) {
         lose_end(m);
     } else if (state == STATE_RESTORED) {
-        member_restore(m, &t->origin->backup, trial_slots(t), INCARNATION_RESTORED, NULL);
+        member_restore(m, &t->origin->backup, trial_slots(t), INCARNATION_RESTORED,
+                       (struct snapshot_restore_config){0});
     }
 }

@@ -1,6 +1,8 @@
 /* `kedgectl status` and `kedgectl member list`. */
 #include "chaos/matrix/matrix_impl.h"
 
+#include "core/fence.h"
+
 /* --- the member list ---------------------------------------------------------------------------------------------- */
 
 const struct kv_member *listed_at(const struct member *lister, const struct member *m)
@@ -19,6 +21,12 @@ struct member *member_with_id(struct trial *t, uint64_t id, unsigned incarnation
         }
     }
     return NULL;
+}
+
+bool is_expected_by(const struct member *lister, const struct member *m)
+{
+    const struct kv_member *listed = listed_at(lister, m);
+    return listed != NULL && core_expects(lister->machine.core, listed->id);
 }
 
 unsigned listed_slots(const struct member *lister)
@@ -82,4 +90,15 @@ const Kedgepb__Finding *status_finding(const struct status *status, enum finding
         }
     }
     return NULL;
+}
+
+/* Past elections stay a finding for ten minutes, whatever the operator does. */
+bool status_is_well(const struct status *status)
+{
+    bool is_well = status->diagnosis.finding_count > 0;
+    for (size_t i = 0; i < status->diagnosis.finding_count; i++) {
+        const char *kind = status->diagnosis.findings[i]->kind;
+        is_well &= strcmp(kind, finding_kinds[FINDING_LEADER_UNSTABLE].name) == 0;
+    }
+    return is_well || status->diagnosis.healthy;
 }

@@ -5,59 +5,63 @@
 #include "core/member/replay.h"
 #include "kv/mvcc/row.h"
 
+enum { KEY_BYTES = 4, WRITE_MS = 50 };
+
 /* --- clients ------------------------------------------------------------------------------------------------------ */
 
-/* Long enough for a few writes to fill a short WAL segment. */
+/* Long enough for a few writes to fill a short WAL segment. It ends with its key. */
 void write_value(unsigned number, uint8_t value[VALUE_BYTES])
 {
-    memset(value, '0' + (int)number, VALUE_BYTES);
-}
-
-/* A cluster whose databases are all corrupt still takes writes, but no file that can be read has them. */
-static bool has_sound_backend(struct trial *t, unsigned incarnation)
-{
-    each_member(m, t)
-    {
-        if (member_runs(m) && m->incarnation == incarnation && m->machine.volume.fault == BACKEND_SOUND) {
-            return true;
-        }
-    }
-    return false;
+    memset(value, 'v', VALUE_BYTES);
+    put_be32(value + VALUE_BYTES - KEY_BYTES, number);
 }
 
 static void written(struct core_request *request, int error, ProtobufCMessage *response)
 {
     struct member *m = request->owner;
-    struct trial *t = m->trial;
-    struct write *write = container_of(request, struct write, request);
     (void)response;
     if (error == 0) {
-        const unsigned number = (unsigned)(write - t->writes);
-        write->incarnation = m->incarnation;
-        t->acknowledged |= write_bit(number);
-        t->required |= has_sound_backend(t, m->incarnation) ? write_bit(number) : 0;
-        trial_note(t, "m%u acknowledges write %u", m->machine.slot, number);
+        ledger_acknowledge(m, (unsigned)(request - m->trial->writes));
     }
+}
+
+static bool takes_clients(const struct member *m)
+{
+    return member_runs(m) && core_ready(m->machine.core) && !machine_is_paused(&m->machine);
 }
 
 void member_write(struct member *m)
 {
     struct trial *t = m->trial;
-    if (!member_runs(m) || !core_ready(m->machine.core)) {
+    if (!takes_clients(m) || t->over) {
         return;
     }
     CHECK(t->write_count < WRITES_MAX);
-    uint8_t key = (uint8_t)t->write_count, value[VALUE_BYTES];
-    struct core_request *request = &t->writes[t->write_count++].request;
+    uint8_t value[VALUE_BYTES];
+    write_value(t->write_count, value);
+    struct core_request *request = &t->writes[t->write_count++];
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    write_value(key, value);
-    put.key = (ProtobufCBinaryData){1, &key};
+    put.key = (ProtobufCBinaryData){KEY_BYTES, value + VALUE_BYTES - KEY_BYTES};
     put.value = (ProtobufCBinaryData){sizeof value, value};
     internal.put = &put;
     *request = (struct core_request){.done = written, .owner = m};
     (void)core_propose(m->machine.core, request, &internal);
     m->machine.dirty = true;
+}
+
+void trial_send_writes(struct trial *t)
+{
+    each_member(m, t)
+    {
+        member_write(m);
+    }
+}
+
+void trial_write(struct trial *t)
+{
+    trial_send_writes(t);
+    trial_advance(t, WRITE_MS);
 }
 
 static void read_done(struct core_request *request, int error, ProtobufCMessage *response)
@@ -72,7 +76,7 @@ void trial_probe(struct trial *t)
     each_member(m, t)
     {
         m->serves = false;
-        if (member_runs(m) && core_ready(m->machine.core)) {
+        if (takes_clients(m)) {
             reads[m->machine.slot] = (struct core_request){.done = read_done, .owner = m};
             (void)core_barrier(m->machine.core, &reads[m->machine.slot]);
             m->machine.dirty = true;
@@ -89,24 +93,31 @@ void trial_probe(struct trial *t)
 
 /* --- what a member has -------------------------------------------------------------------------------------------- */
 
-struct holdings holdings_of(struct kv *kv)
+static struct holdings holdings_of(const struct trial *t, struct kv *kv)
 {
     struct holdings holdings = {0};
     struct buffer encoded = {0};
-    for (unsigned number = 0; number < WRITES_MAX; number++) {
-        const uint8_t key = (uint8_t)number;
+    for (unsigned number = 0; number < t->write_count; number++) {
         struct row_fields row;
         uint8_t value[VALUE_BYTES];
+        write_value(number, value);
         encoded.len = 0;
-        if (kv_row_at(kv, bytes_of(&key, 1), kv_revision(kv), &encoded) == 0) {
-            CHECK(row_decode(buffer_bytes(&encoded), &row) == 0);
-            write_value(key, value);
-            holdings.present |= write_bit(key);
-            holdings.right |= bytes_equal(row.value, bytes_of(value, sizeof value)) ? write_bit(key) : 0;
+        if (kv_row_at(kv, bytes_of(value + VALUE_BYTES - KEY_BYTES, KEY_BYTES), kv_revision(kv), &encoded) != 0) {
+            continue;
+        }
+        CHECK(row_decode(buffer_bytes(&encoded), &row) == 0);
+        write_set_add(&holdings.present, number);
+        if (bytes_equal(row.value, bytes_of(value, sizeof value))) {
+            write_set_add(&holdings.right, number);
         }
     }
     buffer_free(&encoded);
     return holdings;
+}
+
+struct holdings member_applied(const struct member *m)
+{
+    return holdings_of(m->trial, core_kv(m->machine.core));
 }
 
 static int apply_entry(void *replay, const struct raft_entry *entry)
@@ -135,8 +146,8 @@ static bool apply_wal(const struct wal_config *wal, struct backend *backend)
     return follows;
 }
 
-/* In place of a corrupt database it takes the spare one, or else an empty one. */
-struct backend *member_recover(struct member *m)
+/* In place of a corrupt database it takes the spare one, or else an empty one. NULL if the files give no database. */
+static struct backend *member_recover(struct member *m)
 {
     const struct volume *volume = &m->machine.volume;
     const struct wal_config wal = machine_wal(&m->machine, volume);
@@ -154,15 +165,58 @@ struct backend *member_recover(struct member *m)
     return NULL;
 }
 
-uint64_t member_holds(struct member *m)
+struct write_set member_holds(struct member *m)
 {
     struct backend *backend = member_recover(m);
     struct kv *kv;
     if (backend == NULL) {
-        return 0;
+        return (struct write_set){0};
     }
     CHECK(kv_open(&(struct kv_config){.member_id = 1}, backend, &kv, NULL) == 0);
-    const uint64_t right = holdings_of(kv).right;
+    const struct write_set right = holdings_of(m->trial, kv).right;
     memory_kv_close(kv);
     return right;
+}
+
+static int note_entry(void *writes, const struct raft_entry *entry)
+{
+    uint8_t value[VALUE_BYTES];
+    write_value(0, value);
+    const struct bytes data = shared_bytes(entry->data);
+    const uint8_t *found = data.len > 0 ? memmem(data.data, data.len, value, VALUE_BYTES - KEY_BYTES) : NULL;
+    if (found != NULL) {
+        write_set_add(writes, get_be32(found + VALUE_BYTES - KEY_BYTES));
+    }
+    return 0;
+}
+
+struct write_set member_stores(struct member *m)
+{
+    const struct volume *volume = &m->machine.volume;
+    const struct wal_config wal = machine_wal(&m->machine, volume);
+    struct write_set writes = member_holds(m);
+    struct wal_salvage salvage;
+    memory_fs_quiet(volume->disk, true);
+    if ((volume->fault != BACKEND_SOUND || volume->backend == NULL) && wal_salvage(&wal, &salvage, NULL) == 0) {
+        CHECK(wal_salvage_replay(&salvage, salvage.first_index, note_entry, &writes, NULL) == 0);
+        wal_salvage_free(&salvage);
+    }
+    memory_fs_quiet(volume->disk, false);
+    return writes;
+}
+
+bool source_of(struct member *m, struct source *out)
+{
+    struct backend *backend = m->machine.volume.fault == BACKEND_SOUND ? member_recover(m) : NULL;
+    *out = (struct source){0};
+    if (backend == NULL) {
+        return false;
+    }
+    memory_snapshot_of(backend, &out->snapshot);
+    struct kv *kv;
+    CHECK(kv_open(&(struct kv_config){.member_id = 1}, backend, &kv, NULL) == 0);
+    out->writes = holdings_of(m->trial, kv).right;
+    out->revision = kv_revision(kv);
+    memory_kv_close(kv);
+    return true;
 }

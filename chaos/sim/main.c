@@ -40,6 +40,7 @@ static int usage(void)
             "  --damage       also damage files and disks, which the members must repair\n"
             "  --recovery     simulate backups and restores over several generations of a cluster\n"
             "  --matrix       run every cell of the recovery matrix (of 3 members); with --seeds or --for, a sample\n"
+            "  --restores     a sample of the matrix in which a restore or a recovery goes wrong\n"
             "  --cell NAME    only this cell of the matrix\n"
             "  --seed N       begin with this seed (1)\n"
             "  --seeds N      so many seeds, one after the other (1)\n"
@@ -74,6 +75,7 @@ static bool read_canary(const char *name, struct sim_config *config)
             config->damage |= i >= CANARY_FIRST_OF_DAMAGE && i < CANARY_FIRST_OF_RECOVERY;
             config->recovery |= i >= CANARY_FIRST_OF_RECOVERY && i < CANARY_FIRST_OF_MATRIX;
             config->matrix |= i >= CANARY_FIRST_OF_MATRIX;
+            config->mistakes |= i >= CANARY_FIRST_OF_RESTORES;
             return true;
         }
     }
@@ -106,6 +108,8 @@ static bool read_flag(struct options *o, const char *name)
         o->config.recovery = true;
     } else if (strcmp(name, "--matrix") == 0) {
         o->config.matrix = true;
+    } else if (strcmp(name, "--restores") == 0) {
+        o->config.matrix = o->config.mistakes = true;
     } else if (strcmp(name, "--damage") == 0) {
         o->config.damage = true;
     } else if (strcmp(name, "--once") == 0) {
@@ -266,7 +270,8 @@ static const char *world_of(const struct sim_config *config)
 {
     static char name[32];
     snprintf(name, sizeof name,
-             config->matrix   ? "matrix-%u"
+             config->mistakes ? "restores-%u"
+             : config->matrix ? "matrix-%u"
              : config->damage ? "damage-%u"
                               : "%u members",
              config->members);
@@ -363,7 +368,8 @@ static int run_matrix(const struct options *o)
     return matrix_run(&(struct matrix_request){.members = o->config.members,
                                                .seed = o->seconds > 0 ? random_entropy() >> 16 : o->config.seed,
                                                .cell = o->cell,
-                                               .seeds = o->seeds,
+                                               .seeds = o->seeds == 0 && o->config.mistakes ? 1 : o->seeds,
+                                               .mistakes = o->config.mistakes,
                                                .seconds = o->seconds,
                                                .verbose = o->config.verbose});
 }

@@ -145,6 +145,7 @@ struct sim_config {
     bool damage;   /* files and disks are damaged, and members repair themselves (damage.h) */
     bool recovery; /* the other world, chaos/recovery: of this struct it takes `seed` and `verbose` */
     bool matrix;   /* chaos/matrix: it also takes `members` */
+    bool mistakes; /* with `matrix`: its restores and recoveries that go wrong */
     bool verbose;  /* tells the story on stderr */
 };
 

@@ -152,10 +152,11 @@ uint64_t memory_fs_used(const struct memory_fs *m)
     return sum;
 }
 
-/* Makes the file at least len long, if there is space. */
+/* Makes the file at least len long, if there is space. Every modification passes through here. */
 static int grow(struct memory_file *f, uint64_t len)
 {
     struct buffer *b = &f->inode->now;
+    f->inode->modified_ms = f->m->wall_ms != NULL ? f->m->wall_ms(f->m->wall_arg) : 0;
     if (len <= b->len) {
         return 0;
     }
@@ -230,6 +231,12 @@ static int m_lock(struct wal_file *file)
     return 0;
 }
 
+static int64_t m_modified_ms(const struct wal_fs *fs, const char *path)
+{
+    const struct name *n = memory_fs_find(&memory_fs_of(fs)->now, path);
+    return n != NULL ? n->inode->modified_ms : 0;
+}
+
 /* --- control ------------------------------------------------------------------------------------------------------ */
 
 struct memory_fs *memory_fs_new(void)
@@ -243,7 +250,8 @@ struct memory_fs *memory_fs_new(void)
                                 .allocate = m_allocate,
                                 .truncate = m_truncate,
                                 .sync = m_sync,
-                                .lock = m_lock};
+                                .lock = m_lock,
+                                .modified_ms = m_modified_ms};
     memory_fs_dir_calls(&m->vtable);
     m->failed = "";
     m->space = UINT64_MAX;
@@ -294,6 +302,12 @@ void memory_fs_fail(struct memory_fs *m, uint64_t call, int negative_errno, bool
     m->fail_errno = negative_errno;
     m->fail_on = from_then_on;
     m->failed = "";
+}
+
+void memory_fs_set_clock(struct memory_fs *m, int64_t (*wall_ms)(const void *arg), const void *arg)
+{
+    m->wall_ms = wall_ms;
+    m->wall_arg = arg;
 }
 
 void memory_fs_quiet(struct memory_fs *m, bool quiet)

@@ -21,6 +21,9 @@ const char *memory_fs_failed_call(const struct memory_fs *m); /* name of the fun
 /* For who looks at the files from outside: calls neither count nor fail as long as it is quiet. */
 void memory_fs_quiet(struct memory_fs *m, bool quiet);
 
+/* Dates the writes from now on. Without a clock, their times are unknown. A copy keeps the times, but not the clock. */
+void memory_fs_set_clock(struct memory_fs *m, int64_t (*wall_ms)(const void *arg), const void *arg);
+
 /* Space in bytes over all files (allocated or written); UINT64_MAX at first. */
 void memory_fs_space(struct memory_fs *m, uint64_t bytes);
 uint64_t memory_fs_used(const struct memory_fs *m);

@@ -8,6 +8,7 @@ struct inode {
     struct buffer now, durable;
     size_t dirty_from, dirty_to; /* they differ only inside of this range, and in length */
     size_t bad_from, bad_to;     /* reads of this range fail */
+    int64_t modified_ms;
     bool damaged;
     bool locked;
     unsigned refs; /* names, pending operations, open files */
@@ -45,6 +46,8 @@ struct memory_fs {
     uint64_t allocation_limit; /* 0 = none */
     const char *failed;
     uint64_t space;
+    int64_t (*wall_ms)(const void *arg);
+    const void *wall_arg;
     unsigned life; /* files opened in an earlier one are dead */
 };
 

@@ -17,6 +17,7 @@ struct memory_fs *memory_fs_copy(const struct memory_fs *m)
     struct memory_fs *copy = memory_fs_new();
     for (size_t i = 0; i < m->now.count; i++) {
         memory_fs_put(copy, m->now.list[i].path, buffer_bytes(&m->now.list[i].inode->now));
+        memory_fs_find(&copy->now, m->now.list[i].path)->inode->modified_ms = m->now.list[i].inode->modified_ms;
     }
     return copy;
 }

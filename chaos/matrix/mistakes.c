@@ -1,0 +1,293 @@
+/* Restores and recoveries that go wrong. Each run starts with a serving cluster, makes the mistake that its cell names,
+ * and adds a few random steps. Clients write all the time. Then the network heals, and every host is started. */
+#include "chaos/matrix/matrix_impl.h"
+
+enum { EXTRA_STEPS_MAX = 4, RANDOM_STEPS = 8, JOIN_MS = 30000 };
+
+/* --- steps -------------------------------------------------------------------------------------------------------- */
+
+static struct member *any_member(struct trial *t)
+{
+    return &t->members[random_below(&t->random, t->cell.members)];
+}
+
+/* From less than a round trip to more than an election and a restart by the supervisor. */
+static void linger(struct trial *t)
+{
+    static const uint64_t limits_ms[] = {20, 500, 3000, 3000, 8000};
+    const uint64_t limit_ms = limits_ms[random_below(&t->random, sizeof limits_ms / sizeof limits_ms[0])];
+    trial_advance(t, 1 + random_below(&t->random, limit_ms));
+    if (!trial_one_in(t, 4)) {
+        trial_write(t);
+    }
+    ledger_check(t, trial_slots(t));
+}
+
+static void start(struct member *m)
+{
+    if (m->stopped) {
+        trial_note(m->trial, "operator: starts m%u", m->machine.slot);
+        member_start(m);
+        linger(m->trial);
+    }
+}
+
+static void stop(struct member *m)
+{
+    trial_note(m->trial, "operator: stops m%u", m->machine.slot);
+    member_stop(m);
+}
+
+static void restart(struct member *m)
+{
+    stop(m);
+    linger(m->trial);
+    start(m);
+}
+
+/* `except` may be NULL. */
+static void start_all(struct trial *t, const struct member *except)
+{
+    for (unsigned i = 0; i < t->cell.members; i++) {
+        if (&t->members[t->cell.order[i]] != except) {
+            start(&t->members[t->cell.order[i]]);
+        }
+    }
+}
+
+static void stop_all(struct trial *t)
+{
+    trial_stop_all(t);
+    linger(t);
+}
+
+static void lose_disk(struct member *m)
+{
+    trial_note(m->trial, "m%u loses its data directory", m->machine.slot);
+    member_stop(m);
+    ledger_permit_only_copies(m);
+    member_empty(m);
+}
+
+static void restore(struct member *m)
+{
+    struct trial *t = m->trial;
+    struct source files = {0};
+    const bool is_plain = t->options.omits_majority && !trial_one_in(t, 4);
+    const bool has_files = trial_one_in(t, 4) && source_of(any_member(t), &files);
+    (void)command_take_over(m, has_files ? &files : &t->origin->backup, !is_plain);
+    buffer_free(&files.snapshot);
+    trial_plan_faults(t, 2);
+    linger(t);
+}
+
+static void recover(struct member *m)
+{
+    (void)command_recover(m);
+    trial_plan_faults(m->trial, 2);
+    linger(m->trial);
+}
+
+static void take_random_step(struct trial *t)
+{
+    struct member *m = any_member(t);
+    const uint64_t choice = random_below(&t->random, 16);
+    if (choice < 3) {
+        restart(m);
+    } else if (choice < 6) {
+        start(m);
+    } else if (choice < 8) {
+        stop(m);
+    } else if (choice < 10) {
+        fault_partition(m, HOST_NEVER);
+    } else if (choice == 10) {
+        trial_heal(t);
+    } else if (choice == 11) {
+        fault_pause(m);
+    } else if (choice == 12) {
+        fault_crash(m);
+    } else if (choice == 13 && t->cell.mistake != MISTAKE_OLD_COPY) {
+        lose_disk(m); /* with an old copy, a majority would have forgotten the restored cluster */
+    } else if (choice < 15) {
+        restore(m);
+    } else {
+        recover(m);
+    }
+    linger(t);
+}
+
+/* --- mistakes ----------------------------------------------------------------------------------------------------- */
+
+static bool all_vote_with(struct member *first)
+{
+    bool all = member_runs(first) && voter_count(first) == first->trial->cell.members;
+    each_member(m, first->trial)
+    {
+        all = all && !is_expected_by(first, m);
+    }
+    return all;
+}
+
+/* Without a fault, the runbook needs no further step. */
+static void await_voters(struct member *first)
+{
+    struct trial *t = first->trial;
+    for (const uint64_t end_ms = t->now_ms + JOIN_MS; t->now_ms < end_ms && !t->over && !all_vote_with(first);) {
+        trial_advance(t, 500);
+    }
+    if (!t->cell.faults && t->incarnations[first->incarnation].needs_majority && !all_vote_with(first)) {
+        trial_fail(t, "check 4: the others do not join m%u, which was restored by the runbook", first->machine.slot);
+    }
+    trial_write(t);
+}
+
+static void follow_runbook(struct member *m)
+{
+    stop_all(m->trial);
+    restore(m);
+    start(m);
+    start_all(m->trial, NULL);
+}
+
+/* The others start first and carry on. The supervisor keeps starting the restored member. */
+static void abandon(struct member *m)
+{
+    struct trial *t = m->trial;
+    stop_all(t);
+    restore(m);
+    start_all(t, m);
+    linger(t);
+    start(m);
+    if (trial_one_in(t, 4)) {
+        lose_disk(any_member(t));
+    }
+    restart(any_member(t));
+}
+
+static void restore_cut_off(struct member *m)
+{
+    fault_isolate(m);
+    linger(m->trial);
+    restore(m);
+    start(m);
+    linger(m->trial);
+}
+
+static void repeat(struct member *m)
+{
+    struct trial *t = m->trial;
+    follow_runbook(m);
+    if (trial_one_in(t, 2)) {
+        await_voters(m);
+    }
+    follow_runbook(any_member(t));
+}
+
+static void repeat_on_emptied_host(struct member *m)
+{
+    follow_runbook(m);
+    await_voters(m);
+    stop_all(m->trial);
+    lose_disk(m);
+    follow_runbook(m);
+    await_voters(m);
+}
+
+/* As etcd's procedure requires. */
+static void restore_everywhere(struct member *m)
+{
+    struct trial *t = m->trial;
+    const bool starts_at_once = trial_one_in(t, 3);
+    stop_all(t);
+    each_member(other, t)
+    {
+        restore(other);
+        if (starts_at_once) {
+            start(other);
+        }
+    }
+    start_all(t, NULL);
+}
+
+/* The restored host's virtual machine is reverted to a snapshot from before the others joined. */
+static void revert_to_old_copy(struct member *m)
+{
+    struct trial *t = m->trial;
+    stop_all(t);
+    (void)command_take_over(m, &t->origin->backup, true);
+    start(m);
+    struct volume copy = volume_copy(&m->machine.volume);
+    const unsigned incarnation = m->incarnation;
+    start_all(t, NULL);
+    await_voters(m);
+    lose_disk(m);
+    linger(t);
+    trial_note(t, "m%u gets an old copy of its data directory", m->machine.slot);
+    volume_free(&m->machine.volume);
+    m->machine.volume = copy;
+    m->incarnation = incarnation;
+    m->forgot = true;
+    if (trial_one_in(t, 2)) {
+        fault_isolate(m);
+    }
+    start(m);
+}
+
+/* Each of the others is lost, down, or only out of reach. */
+static void recover_hastily(struct member *m)
+{
+    struct trial *t = m->trial;
+    const bool is_cut_off = trial_one_in(t, 2);
+    if (is_cut_off) {
+        fault_isolate(m);
+    }
+    each_member(other, t)
+    {
+        if (other != m && (!is_cut_off || trial_one_in(t, 4))) {
+            (trial_one_in(t, 3) ? lose_disk : stop)(other);
+            linger(t);
+        }
+    }
+    recover(m);
+    start(trial_one_in(t, 4) ? any_member(t) : m);
+}
+
+static void improvise(struct member *m)
+{
+    struct trial *t = m->trial;
+    stop_all(t);
+    restore(m);
+    fault_partition(any_member(t), HOST_NEVER);
+    for (unsigned i = 0; i < RANDOM_STEPS; i++) {
+        take_random_step(t);
+    }
+}
+
+void mistake_make(struct trial *t)
+{
+    static void (*const mistakes[MISTAKE_COUNT])(struct member *) = {
+        [MISTAKE_ABANDONED] = abandon,
+        [MISTAKE_CUT_OFF] = restore_cut_off,
+        [MISTAKE_REPEATED] = repeat,
+        [MISTAKE_EMPTIED] = repeat_on_emptied_host,
+        [MISTAKE_EVERYWHERE] = restore_everywhere,
+        [MISTAKE_OLD_COPY] = revert_to_old_copy,
+        [MISTAKE_RECOVER] = recover_hastily,
+        [MISTAKE_RANDOM] = improvise,
+    };
+    each_member(m, t)
+    {
+        member_start(m);
+    }
+    trial_advance(t, 2500);
+    trial_write(t);
+    mistakes[t->cell.mistake](any_member(t));
+    for (uint64_t left = t->cell.faults ? random_below(&t->random, EXTRA_STEPS_MAX + 1) : 0; left > 0; left--) {
+        take_random_step(t);
+    }
+    trial_heal(t);
+    start_all(t, NULL);
+    if (t->takeovers > 0) {
+        trial_count(t, COUNT_MISTAKE);
+    }
+}
