@@ -71,9 +71,9 @@ void peer_active(struct peer *peer)
         peer->active_since_ms = now == 0 ? 1 : now;
         log_info("peer became active", log_hex("peer-id", peer->id));
         /* Its host may have booted with a wrong clock. A peer that flaps must not cause a probe each time. */
-        if (!peer->remote && now >= peer->probe.extra_after_ms) {
+        if (!peer->remote && !peer->gone && now >= peer->probe.extra_after_ms) {
             peer->probe.extra_after_ms = now + PEER_PROBE_MS;
-            probe_send(&peer->probe);
+            loop_timer_set(peer->transport->config.loop, &peer->probe.extra, now);
         }
     }
 }

@@ -149,6 +149,7 @@ struct probe {
     bool unhealthy;
     bool clock_is_behind;
     uint64_t extra_after_ms; /* a new connection causes no probe before then */
+    struct loop_timer extra;
 };
 
 void probe_init(struct probe *probe, struct peer *peer);

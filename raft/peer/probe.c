@@ -77,9 +77,14 @@ static void on_done(struct http1_client *client, const char *failure)
     }
 }
 
+static void on_extra(struct loop_timer *timer)
+{
+    probe_send(container_of(timer, struct probe, extra));
+}
+
 void probe_init(struct probe *probe, struct peer *peer)
 {
-    *probe = (struct probe){.peer = peer};
+    *probe = (struct probe){.peer = peer, .extra.fire = on_extra};
     probe->client = (struct http1_client){
         .loop = peer->transport->config.loop, .owner = probe, .on_data = on_data, .on_done = on_done};
 }
@@ -111,5 +116,6 @@ void probe_restart(struct probe *probe)
 
 void probe_close(struct probe *probe)
 {
+    loop_timer_stop(probe->client.loop, &probe->extra);
     http1_client_close(&probe->client);
 }
