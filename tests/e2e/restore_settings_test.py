@@ -95,8 +95,11 @@ def test_the_unit_supplies_defaults(member):
 
 
 def test_several_sources_need_a_flag(member):
-    files = {"kedge/kedge.yaml": config_file(member), "default/kedge": env_file(member),
-             "kubernetes/etcd.yaml": manifest(member), "kubernetes/old/etcd.yaml": manifest(member)}
+    files = {"kedge/kedge.yaml": config_file(member), "kubernetes/etcd.yaml": manifest(member)}
+    result = dry_run_on_host(files, "--config-file=", ETCD_NAME="other", KEDGE_BACKUP_DIR=f"{member.folder}/backups")
+    expect(result, 0, "settings in /etc/kedge/kedge.yaml")  # as in 0.2.0
+    expect(dry_run_on_host(files | {"default/kedge": env_file(member)}), 1, "several sources")
+    files = {"default/kedge": env_file(member), "kubernetes/etcd.yaml": manifest(member), "kubernetes/old/etcd.yaml": manifest(member)}
     choices = expect(dry_run_on_host(files), 1, "several sources").errors.splitlines()[1:]
     check_equal("the number of choices", len(choices), len(files))
     for flag, path in map(str.split, choices):
@@ -130,7 +133,7 @@ def test_unusable_settings_name_the_cause(member):
         ("env-file", "ETCD_NAME=m1\n", "data-dir must be an absolute path"),
     ]:
         expect(kedgeutl("restore", "--dry-run", f"--{flag}", write(member.folder, "bad", text)), 1, cause)
-    for flag in ("--config-file", "--env-file", "--manifest"):
+    for flag in ("--env-file", "--manifest"):
         expect(kedgeutl("recover", "--dry-run", flag, ""), 1, f"{flag} is empty")
 
 

@@ -257,7 +257,8 @@ static const char *load(struct loading *l)
     if (error != NULL) {
         return error;
     }
-    if (l->source.is_detected && (contradicts(name, c->name) || contradicts(data_dir, c->data_dir))) {
+    if (l->source.is_detected && l->source.kind != SITE_CONFIG_FILE &&
+        (contradicts(name, c->name) || contradicts(data_dir, c->data_dir))) {
         return arena_printf(l->arena,
                             "ETCD_NAME or ETCD_DATA_DIR in this command's environment describes another member. Pass "
                             "either %s or --from-env",

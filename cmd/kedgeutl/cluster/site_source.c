@@ -157,7 +157,7 @@ static const char *add_named(struct candidates *c, const struct cli_call *call)
         const char *path = cli_string(call, flag_names[kind]);
         if (*path != '\0') {
             add(c, kind, path);
-        } else if (cli_given(call, flag_names[kind])) {
+        } else if (cli_given(call, flag_names[kind]) && kind != SITE_CONFIG_FILE) { /* "" is its default in 0.2.0 */
             return arena_printf(c->arena, "--%s is empty. Name a file, or omit the flag", flag_names[kind]);
         }
     }
@@ -184,7 +184,9 @@ static void add_detected(struct candidates *c, const struct service *service)
         add(c, SITE_ENV_FILE, service->env_file);
     }
     glob_t found = {0};
-    glob(MANIFESTS, GLOB_BRACE, NULL, &found);
+    if (!has_default) { /* a manifest that was left behind must not break the command lines of 0.2.0 */
+        glob(MANIFESTS, GLOB_BRACE, NULL, &found);
+    }
     for (size_t i = 0; i < found.gl_pathc; i++) {
         add(c, SITE_MANIFEST, found.gl_pathv[i]);
     }
