@@ -305,7 +305,7 @@ static int bump(struct snapshot_build *b)
                     b->config.snapshot, main, by);
     }
     uint8_t revision[REVISION] = {[8] = '_'};
-    put_be64(revision, (int64_t)(main + by) > b->config.min_revision ? main + by : (uint64_t)b->config.min_revision);
+    put_be64(revision, (int64_t)main >= b->config.bump_to ? main + by : (uint64_t)b->config.bump_to);
     int error = add(b, BACKEND_KEY, bytes_of(revision, sizeof revision), (struct bytes){0});
     return error != 0 ? error : add(b, BACKEND_META, bytes_str(SCHEDULED), bytes_of(revision, sizeof revision));
 }

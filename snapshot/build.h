@@ -18,8 +18,8 @@ struct snapshot_build_config {
     bool disable_auth; /* turn authentication off in the new database */
     /* Adds this to the latest revision, and marks all history as compacted (wal.md, --bump-revision). 0 = no bump. */
     uint64_t bump_revision;
-    int64_t min_revision; /* raises a bump that would end below this revision */
-    bool threaded;        /* a separate thread writes the records while more arrive */
+    int64_t bump_to; /* if this is above the latest revision, a bump ends here instead */
+    bool threaded;   /* a separate thread writes the records while more arrive */
 };
 
 struct snapshot_build;

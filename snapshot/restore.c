@@ -109,7 +109,7 @@ static int begin_build(struct snapshot_restore *r)
                                                  .new_cluster = true,
                                                  .disable_auth = r->config.disable_auth,
                                                  .bump_revision = r->config.bump_revision,
-                                                 .min_revision = r->config.min_revision,
+                                                 .bump_to = r->config.bump_to,
                                                  .threaded = r->config.into == NULL};
     int error = r->config.into != NULL ? 0 : restore_place_make(&r->place);
     if (error != 0) {
@@ -219,7 +219,8 @@ static void take_facts(struct snapshot_restore *r, const struct kv_validation_fa
     result->compact_revision = facts->compact_revision;
     if (by > 0) {
         const int64_t bumped = result->status.revision + (int64_t)by;
-        result->revision = result->compact_revision = bumped > r->config.min_revision ? bumped : r->config.min_revision;
+        result->revision = result->compact_revision =
+            result->status.revision >= r->config.bump_to ? bumped : r->config.bump_to;
     }
     result->leases = facts->leases;
     result->users = facts->users;
@@ -293,9 +294,11 @@ static int finish(struct snapshot_restore *r)
 
 /* --- public functions --------------------------------------------------------------------------------------------- */
 
-int64_t snapshot_restore_clock_revision(int64_t now_s)
+int64_t snapshot_restore_revision_above(int64_t highest, int64_t wall_ms)
 {
-    return (now_s - FIRST_YEAR_S) * REVISIONS_PER_SECOND;
+    const int64_t by_clock = (wall_ms - FIRST_YEAR_S * 1000) * (REVISIONS_PER_SECOND / 1000),
+                  step = SNAPSHOT_RESTORE_BUMP_AUTO;
+    return by_clock > highest && by_clock > step ? by_clock : highest < INT64_MAX - step ? highest + step : 0;
 }
 
 struct snapshot_restore *snapshot_restore_new(const struct snapshot_restore_config *config)

@@ -56,7 +56,7 @@ struct snapshot_restore_config {
     /* Adds this to the latest revision and marks all revisions up to the result as compacted, so that no client sees
      * a revision twice with different data. 0 = revisions continue where the file ends. */
     uint64_t bump_revision;
-    int64_t min_revision; /* raises a bump that would end below this revision */
+    int64_t bump_to; /* if this is above the latest revision, a bump ends here instead */
     /* Restores the state at this revision, which must be between the file's last compaction and its end. Leases that
      * have ended since are granted again (kv/recovery/as_of_revision.h). Users, roles and alarms are the file's. 0 =
      * the latest. */
@@ -89,8 +89,9 @@ struct snapshot_restore_config {
  * from a backup destination may use a multiple (backup_bump). */
 #define SNAPSHOT_RESTORE_BUMP_AUTO UINT64_C(1000000000)
 
-/* A minimum for a bumped revision that grows with the time, for when nothing records how far an earlier restore went. */
-int64_t snapshot_restore_clock_revision(int64_t now_s);
+/* A value for bump_to above the highest known revision. It follows the clock where it can, and is then never ahead of it.
+ * So it also passes the revisions of lost members, and of an earlier restore that has left no trace. */
+int64_t snapshot_restore_revision_above(int64_t highest, int64_t wall_ms);
 
 /* The directory in an existing data directory in which the new data is built. */
 #define SNAPSHOT_RESTORE_STAGE "restore.part"

@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "core/member/history_file.h"
 #include "core/start/takeover_command.h"
-#include "snapshot/backup/backup_choose.h"
 
 enum { LAUNCH_MS = 5, STEP_DOWN_MS = 3000, ASK_AGAIN_MS = 250 };
 
@@ -142,8 +141,8 @@ static void take_over(struct site *site, const struct source *source, bool requi
                                                .completes_members = found->members_from_flags && requires_majority};
     const struct snapshot_restore_config config = {
         .takeover = &takeover,
-        .bump_revision = backup_bump_above(highest_revision(site), source->revision, SNAPSHOT_RESTORE_BUMP_AUTO),
-        .min_revision = snapshot_restore_clock_revision(site->command_ms / 1000),
+        .bump_revision = SNAPSHOT_RESTORE_BUMP_AUTO,
+        .bump_to = snapshot_restore_revision_above(highest_revision(site), site->command_ms),
         .token = arena_printf(&site->arena, "takeover-%u", incarnation)};
     ledger_permit(t, write_set_minus(write_set_range(0, site->earlier_writes), source->writes));
     const size_t members = member_restore(m, source, choose_slots(site), incarnation, config);

@@ -2,6 +2,7 @@
  * (etcdutl.tsv, output.tsv). */
 #include "snapshot/restore.h"
 #include "base/error.h"
+#include "base/os/clock.h"
 #include "base/text/gojson.h"
 #include "base/text/gotext.h"
 #include "base/text/human.h"
@@ -14,7 +15,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 enum { STEP_ROWS = 100000 };
@@ -172,7 +172,7 @@ static void log_hint(const struct snapshot_restore_config *config, const struct 
 static void warn_of_small_bump(struct cli_call *call, const struct snapshot_restore_config *config,
                                const struct restore_point *past, const struct snapshot_restore_result *result)
 {
-    const int64_t needed = snapshot_restore_clock_revision(time(NULL));
+    const int64_t needed = snapshot_restore_revision_above(0, clock_wall_ns() / 1000000);
     if (bumps_automatically(call) && past->plan.lineage == NULL && config->member_count > 1 &&
         result->revision < needed) {
         log_warn("if the cluster was restored or recovered after this snapshot, clients have seen higher revisions",
@@ -320,7 +320,7 @@ static void choose_bump(struct snapshot_restore_config *config, const struct res
         config->bump_revision = backup_bump(&past->destination.catalog, past->plan.lineage, past->reached.revision,
                                             SNAPSHOT_RESTORE_BUMP_AUTO);
     } else if (config->member_count == 1) {
-        config->min_revision = snapshot_restore_clock_revision(time(NULL));
+        config->bump_to = snapshot_restore_revision_above(0, clock_wall_ns() / 1000000);
     }
 }
 

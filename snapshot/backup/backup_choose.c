@@ -105,12 +105,6 @@ bool backup_are_related(const struct backup_catalog *catalog, const struct backu
     return a->cluster_id == b->cluster_id || root_of(catalog, a) == root_of(catalog, b);
 }
 
-uint64_t backup_bump_above(int64_t highest, int64_t revision, uint64_t step)
-{
-    const uint64_t distance = highest > revision ? (uint64_t)(highest - revision) : 0;
-    return ((distance + step / 2) / step + 1) * step;
-}
-
 uint64_t backup_bump(const struct backup_catalog *catalog, const struct backup_lineage *lineage, int64_t revision,
                      uint64_t step)
 {
@@ -120,7 +114,7 @@ uint64_t backup_bump(const struct backup_catalog *catalog, const struct backup_l
         bool related = backup_are_related(catalog, lineage, other);
         highest = related && other->end.revision > highest ? other->end.revision : highest;
     }
-    return backup_bump_above(highest, revision, step);
+    return (((uint64_t)(highest - revision) + step / 2) / step + 1) * step;
 }
 
 /* --- messages ----------------------------------------------------------------------------------------------------- */

@@ -42,7 +42,5 @@ const char *backup_no_such_lineage(struct arena *arena, const struct backup_cata
  * half a step above every revision of the related lineages, which clients may have seen after an earlier restore. */
 uint64_t backup_bump(const struct backup_catalog *catalog, const struct backup_lineage *lineage, int64_t revision,
                      uint64_t step);
-/* The same for clients that may have seen the revision `highest`. */
-uint64_t backup_bump_above(int64_t highest, int64_t revision, uint64_t step);
 
 #endif

@@ -78,7 +78,7 @@ def test_a_survivor_recovers_with_all_its_writes(cluster):
     check(f"Recovered revision {revision} " in done(m3, "recover"), "another revision was recovered")
     cluster.start(m3)
     check_equal("the keys", cluster.keys(m3), ["good", "last", "new"])
-    check(cluster.put("after") > revision + 5e8, "the revision was not bumped")
+    check(cluster.put("after") > revision + 1000, "the revision was not bumped")
 
 
 def test_the_printed_command_undoes_a_restore(cluster):

@@ -132,18 +132,15 @@ void takeover_note_backups(struct takeover *t, const struct backup_catalog *cata
     }
 }
 
-/* Clients may have seen any revision that a member or a backup has. They may also have seen those of an earlier takeover
- * that has left no trace here, so the result is at least a number that grows with the time. */
-static uint64_t choose_bump(const struct site *site, const struct takeover *t)
+/* Clients may have seen any revision that a member or a backup has. */
+static int64_t choose_revision(const struct site *site, const struct takeover *t)
 {
     int64_t highest = site->old.revision > t->highest_revision ? site->old.revision : t->highest_revision;
     for (size_t i = 0; i < site->found.reply_count; i++) {
         const int64_t revision = site->found.replies[i].status.revision;
         highest = revision > highest ? revision : highest;
     }
-    const int64_t by_clock = snapshot_restore_clock_revision(time(NULL)) - t->revision;
-    const uint64_t by_data = backup_bump_above(highest, t->revision, SNAPSHOT_RESTORE_BUMP_AUTO);
-    return by_clock > 0 && (uint64_t)by_clock > by_data ? (uint64_t)by_clock : by_data;
+    return snapshot_restore_revision_above(highest > t->revision ? highest : t->revision, site->command_ms);
 }
 
 /* --- the files ---------------------------------------------------------------------------------------------------- */
@@ -224,7 +221,8 @@ const char *takeover_run(struct site *site, struct takeover *t)
         .completes_members = site->found.members_from_flags && t->requires_majority};
     config.takeover = &takeover;
     config.map_file = true;
-    config.bump_revision = choose_bump(site, t);
+    config.bump_revision = SNAPSHOT_RESTORE_BUMP_AUTO;
+    config.bump_to = choose_revision(site, t);
     config.data_dir = site->config.data_dir;
     config.wal_dir = *site->config.wal_dir != '\0' ? site->config.wal_dir : NULL;
     config.aside = choose_aside(site);
