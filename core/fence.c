@@ -148,6 +148,8 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
     out->has_leader = core->leader != RAFT_NONE;
     out->standing->cluster_id = core->config.cluster_id;
     out->standing->has_quorum = has_quorum(core);
+    out->has_leader &= raft_status(core->raft).voter || has_quorum(core); /* only a voter times out on its leader */
+    out->standing->declines = core->fence.declines;
     out->standing->empty =
         !out->standing->pending && out->revision <= 1 && raft_term_at(core->raft, raft_last_index(core->raft)) <= 1;
     describe_self(core, out, arena);
@@ -239,6 +241,10 @@ static unsigned react(struct core *core, const Kedgepb__History *own, const Kedg
                                                         .with_others = fence->takeover.with_others,
                                                         .peers = peer,
                                                         .peer_count = 1});
+    /* The restored member cannot tell how long this member's description took to arrive, so it needs the result. */
+    if (verdict->outcome == TAKEOVER_DECLINE && verdict->objection == OBJECTION_LATER_WRITES) {
+        fence->declines = other->id;
+    }
     const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
     unsigned reaction = alone && other->standing->has_quorum && !is_added && !fence->warned ? CORE_CONFLICT_WARNED : 0;
     fence->warned |= reaction != 0;

@@ -378,6 +378,7 @@ struct fence {
     bool out;
     uint64_t retry_ms; /* 0 = the last job did not fail */
     struct takeover_state takeover;
+    uint64_t declines;      /* for its standing */
     uint64_t reconsider_ms; /* no restart for a restore before this time */
     bool warned;            /* CORE_CONFLICT_WARNED was reported */
     struct fence_conflict {

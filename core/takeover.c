@@ -77,7 +77,8 @@ static enum takeover_objection compare_ages(const struct takeover_party *writer,
 /* What shows that the peer's cluster has moved on since the restore, if anything does. */
 static enum takeover_objection has_moved_on(const struct takeover_party *peer, const struct takeover_party *restore)
 {
-    if (!standing(peer)->pending && compare_ages(peer, restore) == OBJECTION_LATER_WRITES) {
+    const bool declines = restore->said->id != 0 && standing(peer)->declines == restore->said->id;
+    if (declines || (!standing(peer)->pending && compare_ages(peer, restore) == OBJECTION_LATER_WRITES)) {
         return OBJECTION_LATER_WRITES;
     }
     return standing(peer)->has_quorum ? OBJECTION_LEADER : OBJECTION_NONE;
@@ -231,7 +232,8 @@ static struct takeover_verdict reason_to_stop(const struct takeover_facts *f)
             return (struct takeover_verdict){TAKEOVER_OVERTAKEN, NULL, overtakes(f, peer), peer->said->name};
         }
         if (f->alone && !f->running && lists(peer, &f->own) &&
-            (standing(peer)->pending ? pending : standing(peer)->has_quorum)) {
+            (standing(peer)->pending ? pending && compare_ages(peer, &f->own) != OBJECTION_NONE
+                                     : standing(peer)->has_quorum)) {
             verdict = (struct takeover_verdict){TAKEOVER_RIVAL, NULL, OBJECTION_OTHER_RESTORE, peer->said->name};
         } else if (dismisses(f, peer)) {
             verdict = (struct takeover_verdict){.outcome = TAKEOVER_DISMISSED, .restore = peer};

@@ -116,6 +116,22 @@ static void test_a_leader_or_a_later_write_overtakes_a_pending_restore(void **st
     assert_int_equal(decide(true, restored(0), old(1, BEFORE_MS), NULL).outcome, TAKEOVER_NONE);
     assert_int_equal(decide(true, restored(0), old(1, AFTER_MS), NULL).outcome, TAKEOVER_OVERTAKEN);
     assert_int_equal(decide(true, restored(0), serving(old(1, BEFORE_MS)), NULL).outcome, TAKEOVER_OVERTAKEN);
+    Kedgepb__History *close_call = old(1, COMMAND_AGE_MS - 1);
+    assert_int_equal(decide(true, restored(0), close_call, NULL).outcome, TAKEOVER_NONE);
+    close_call->standing->declines = restored(0)->id;
+    assert_int_equal(decide(true, restored(0), close_call, NULL).outcome, TAKEOVER_OVERTAKEN);
+}
+
+static void test_an_abandoned_restore_does_not_keep_a_later_recovery_from_starting(void **state)
+{
+    (void)state;
+    Kedgepb__History *recovered = restored(1), *waiting = restored(0);
+    recovered->voters = 1;
+    recovered->standing->source = 7;
+    waiting->standing->command_age_ms = waiting->standing->write_age_ms = BEFORE_MS;
+    assert_int_equal(decide(false, recovered, waiting, NULL).outcome, TAKEOVER_DECLINE);
+    waiting->standing->command_age_ms = waiting->standing->write_age_ms = AFTER_MS;
+    assert_int_equal(decide(false, recovered, waiting, NULL).outcome, TAKEOVER_RIVAL);
 }
 
 static void test_an_only_voter_with_writes_stops_only_for_a_quorum_that_it_lists(void **state)
@@ -188,6 +204,7 @@ int main(void)
         cmocka_unit_test(test_a_leader_or_a_later_write_overtakes_a_pending_restore),
         cmocka_unit_test(test_an_only_voter_with_writes_stops_only_for_a_quorum_that_it_lists),
         cmocka_unit_test(test_of_two_pending_restores_one_gives_way_only_for_the_same_data),
+        cmocka_unit_test(test_an_abandoned_restore_does_not_keep_a_later_recovery_from_starting),
         cmocka_unit_test(test_which_entries_are_client_writes),
     };
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
