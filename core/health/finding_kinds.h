@@ -22,6 +22,7 @@
     X(CERTIFICATE_EXPIRED, "certificate-expired", CRITICAL, "expired-certificate")                                     \
     X(CERTIFICATE_NOT_YET_VALID, "certificate-not-yet-valid", CRITICAL, "expired-certificate")                         \
     X(SLOW_WRITES, "slow-writes", WARNING, "slow-requests")                                                            \
+    X(RESTORE_OVERTAKEN, "restore-overtaken", WARNING, "restore-overtaken")                                            \
     X(PEER_CERTIFICATE, "peer-certificate-refused", WARNING, "peer-refused")                                           \
     X(PEER_PROTOCOL, "peer-protocol-mismatch", WARNING, "peer-refused")                                                \
     X(PEER_CLUSTER_ID, "cluster-id-mismatch", WARNING, "cluster-id-mismatch")                                          \

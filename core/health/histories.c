@@ -144,6 +144,10 @@ static const char *describe_side(struct arena *arena, const struct history_side 
 {
     const Kedgepb__History *newest = side->members[0];
     const char *members = "";
+    if (newest->n_members == 0) {
+        return arena_printf(arena, "History %zu has no data on %s, which had only begun to join it.", number,
+                            names(arena, side->members, side->count));
+    }
     for (size_t i = 0; i < newest->n_members; i++) {
         members = arena_printf(arena, "%s%s%s", members, i == 0 ? "" : ", ", printable(arena, newest->members[i]));
     }
@@ -292,6 +296,9 @@ const char *histories_advice(struct arena *arena, struct histories histories)
         }
     }
     for (size_t i = 0; i < histories.count; i++) {
+        if (histories.sides[i].members[0]->n_members == 0) {
+            continue; /* its members were still joining, and have nothing to keep */
+        }
         const struct choice choice = choose(arena, histories, &histories.sides[i]);
         text = arena_printf(arena, "%s To keep history %zu and lose the data on %s: %s.", text, i + 1,
                             names(arena, choice.others, choice.foreign_count),

@@ -1,4 +1,5 @@
 /* The rule for members that have different histories. */
+#include "base/text/shell.h"
 #include "core/health/histories.h"
 #include "core/health/rules.h"
 
@@ -64,12 +65,42 @@ static void check_waiting_restore(struct report *report)
     }
 }
 
+static bool was_restored(const struct cluster_view *view, const struct member_view *member)
+{
+    view_each(peer, view)
+    {
+        const Kedgepb__Link *link = view_link(peer, member);
+        if (link != NULL && link->restored && view->leader != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void check_overtaken_restore(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    const struct member_set members = view_select(view, was_restored);
+    if (members.count > 0) {
+        mark_explained(members);
+        report_finding(
+            report, FINDING_RESTORE_OVERTAKEN, members,
+            view_printf(view, "The restore on %s will not take effect, because the cluster has moved on.",
+                        view_names(view, members)),
+            view_printf(view,
+                        "to keep the cluster's data, run `kedgectl member replace %s`, and start that member; to keep "
+                        "the restored data and any writes to it, stop all members, and run the command in its log",
+                        shell_quote(view->arena, members.members[0]->name)));
+    }
+}
+
 void check_histories(struct report *report)
 {
     const struct cluster_view *view = report->view;
     const struct histories histories = has_conflict(view) ? collect(view) : (struct histories){0};
     if (histories.count < 2) {
         check_waiting_restore(report);
+        check_overtaken_restore(report);
         return;
     }
     struct member_set members = view_select(view, NULL);

@@ -87,6 +87,18 @@ void vitals_peer_stopping(struct vitals *v, uint64_t id)
     vitals_add_event(v, "%s announced a clean stop", name_of(v, id));
 }
 
+void vitals_peer_restored(struct vitals *v, uint64_t from, uint64_t address)
+{
+    size_t count;
+    const struct kv_member *members = kv_members(core_kv(v->core), &count);
+    for (const struct kv_member *m = members; m < members + count; m++) {
+        if (m->id != from && m->client_url_count > 0 &&
+            takeover_address((const char *const *)m->peer_urls, m->peer_url_count) == address) {
+            v->restored_id = m->id;
+        }
+    }
+}
+
 /* 0 = it is not connected. */
 static uint64_t connected_since_ms(const struct vitals *v, uint64_t id)
 {
@@ -112,6 +124,7 @@ static bool is_restarting(const struct vitals *v, uint64_t id)
 /* Without this, a crash soon after a planned restart would look planned too. */
 static void forget_finished_restarts(struct vitals *v)
 {
+    v->restored_id = v->restored_id != 0 && connected_since_ms(v, v->restored_id) != 0 ? 0 : v->restored_id;
     for (size_t i = 0; i < VITALS_STOPS; i++) {
         if (v->stops[i].id != 0 && restart_is_over(v, &v->stops[i])) {
             v->stops[i] = (struct vitals_stop){0};
@@ -292,6 +305,7 @@ static void report_links(const struct vitals *v, struct arena *arena, Kedgepb__V
             link->reached = since_ms != 0;
             link->for_ms = since_ms == 0 ? 0 : core_now_ms(v->core) - since_ms;
             link->restarting = is_restarting(v, link->to);
+            link->restored = !link->reached && link->to == v->restored_id;
         }
     }
 }

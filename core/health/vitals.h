@@ -61,6 +61,7 @@ struct vitals {
     struct vitals_stop {
         uint64_t id, at_ms;
     } stops[VITALS_STOPS]; /* the peers that announced a clean stop */
+    uint64_t restored_id;  /* see vitals_peer_restored */
     struct vitals_prefix {
         uint8_t name[200];
         size_t len;
@@ -77,6 +78,9 @@ struct vitals {
 void vitals_second(struct vitals *vitals);
 /* A peer has announced a clean stop. Its link is `restarting` until the peer reconnects, for at most five minutes. */
 void vitals_peer_stopping(struct vitals *vitals, uint64_t id);
+/* The member `from` starts on restored data, at this address (core/takeover.h). If the cluster has another member there,
+ * that member's link is `restored` until it connects. */
+void vitals_peer_restored(struct vitals *vitals, uint64_t from, uint64_t address);
 /* Records an event of the host. */
 void vitals_add_event(struct vitals *vitals, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

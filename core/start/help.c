@@ -64,17 +64,19 @@ void start_survey(struct start *start)
     const bool empty = files->damage == START_EMPTY;
     /* The IDs of such data say nothing about the cluster that the member may be meant to join. */
     const bool any_cluster = files->failed_bootstrap || (files->apart && files->damage == START_OUTCAST);
+    const bool restored = files->apart && files->takeover.command_ms != 0 && !files->empty;
     struct survey_asker asker = {.member_id = files->self.node_id,
                                  .cluster_id = any_cluster ? 0 : files->self.cluster_id,
                                  .history = files->history,
-                                 .empty = empty};
+                                 .empty = empty,
+                                 .restored_address = restored ? files->takeover.address : 0};
     start_collect_urls(start);
     struct replies replies;
     facts->survey = survey_as(start, &asker, &replies);
-    const struct survey_reply *restored = start_judge_takeover(start, replies.items, replies.count);
-    if (restored != NULL) {
-        asker.cluster_id = restored->cluster_id;
-        asker.joins = restored->status.history;
+    const struct survey_reply *offer = start_judge_takeover(start, replies.items, replies.count);
+    if (offer != NULL) {
+        asker.cluster_id = offer->cluster_id;
+        asker.joins = offer->status.history;
         facts->survey = survey_combine(&start->settings, &asker, replies.items, replies.count, &start->arena);
     }
     facts->survey.foreign |=

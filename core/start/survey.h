@@ -26,8 +26,9 @@ struct survey_reply {
 /* The identity of the starting member, as far as its files show it. 0 = unknown. */
 struct survey_asker {
     uint64_t member_id, cluster_id, history;
-    bool empty;     /* it has no data */
-    uint64_t joins; /* the history of a restore that it has decided to join */
+    bool empty;                /* it has no data */
+    uint64_t joins;            /* the history of a restore that it has decided to join */
+    uint64_t restored_address; /* its takeover_address, if it is the only member of a restore so far */
 };
 
 enum survey_peer_kind {

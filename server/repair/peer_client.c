@@ -99,9 +99,10 @@ static void ask_once(const struct config *config, struct arena *arena, const str
                      log_str("error", reply->failure));
         }
         if (reply->failure == NULL) {
-            questions[asked++] = (struct question){.url = reply->url,
-                                                   .path = REPAIR_STATUS_PATH,
-                                                   .headers = headers(arena, reply->cluster_id, asker->member_id, 0)};
+            const char *lines =
+                arena_printf(arena, "%s" REPAIR_RESTORED_HEADER ": %" PRIx64 "\r\n",
+                             headers(arena, reply->cluster_id, asker->member_id, 0), asker->restored_address);
+            questions[asked++] = (struct question){.url = reply->url, .path = REPAIR_STATUS_PATH, .headers = lines};
         }
     }
     const int64_t asked_ms = clock_wall_ns() / 1000000 - 1; /* both sides round their times */

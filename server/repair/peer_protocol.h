@@ -6,6 +6,9 @@
 #define REPAIR_SNAPSHOT_PATH "/kedge/repair/snapshot"
 #define REPAIR_REPLACE_PATH "/kedge/repair/replace"
 
+/* A header of the status request: survey_asker.restored_address. */
+#define REPAIR_RESTORED_HEADER "x-kedge-restored"
+
 /* Response headers of the status request. Numbers are hexadecimal. */
 #define REPAIR_MEMBER_HEADER "X-Kedge-Member"
 #define REPAIR_APPLIED_HEADER "X-Kedge-Applied"

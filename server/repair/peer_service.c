@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/text/json_value.h"
+#include "core/health/vitals.h"
 #include "core/repair.h"
 #include "core/repair_service.h"
 #include "core/restart.h"
@@ -50,6 +51,10 @@ static void set_number(struct http1_request *request, const char *name, uint64_t
 static void status(struct peer_service *self, struct http1_request *request, uint64_t from)
 {
     const struct core_repair_status own = core_repair_status(self->member->core, from);
+    struct vitals *vitals = self->member->engine.peers->vitals;
+    if (vitals != NULL && id_header(request, REPAIR_RESTORED_HEADER) != 0) {
+        vitals_peer_restored(vitals, from, id_header(request, REPAIR_RESTORED_HEADER));
+    }
     set_number(request, REPAIR_MEMBER_HEADER, own.member_id);
     set_number(request, REPAIR_APPLIED_HEADER, own.applied);
     set_number(request, REPAIR_LAST_INDEX_HEADER, own.last.index);

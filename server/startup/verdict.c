@@ -242,8 +242,10 @@ static const char *restore(struct member *member, const struct start *start, boo
         const bool with_wal = files->has_wal && files->mixup == START_NO_MIXUP && files->damage != START_WAL_OLD;
         source = files->etcd_backend ? member->db_path : with_wal ? member->config->data_dir : member->backend_path;
     }
-    const char *condition = has_other_history(start) ? "to keep this member's history instead, stop the others and "
-                                                     : "if the others are lost too, ";
+    const char *condition = has_other_history(start) && advice_uses_config_file(member->config)
+                                ? "to keep this member's history instead, "
+                            : has_other_history(start) ? "to keep this member's history instead, stop the others and "
+                                                       : "if the others are lost too, ";
     return arena_printf(&member->arena, "%s%s", is_only_step ? "" : condition,
                         advice_restore(&member->arena, member->config, source));
 }

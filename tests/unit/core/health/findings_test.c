@@ -279,6 +279,10 @@ static const char *cause_connectivity(enum finding_kind kind)
     case FINDING_RESTORE_WAITING:
         wait_after_restore();
         return "critical/a a was restored to revision 4, and waits until 2 of the 3 members run.";
+    case FINDING_RESTORE_OVERTAKEN:
+        lose(C, CAUSE(NOT_LISTENING));
+        m[A].vitals.links[1]->restored = true;
+        return "warning/c The restore on c will not take effect, because the cluster has moved on.";
     case FINDING_NO_LEADER:
         lose(B, CAUSE(NOT_LISTENING));
         lose(C, CAUSE(NOT_LISTENING));
