@@ -251,6 +251,13 @@ static int write_log(struct snapshot_restore *r)
 static int write_directory(struct snapshot_restore *r)
 {
     restore_log_plan(&r->log);
+    const struct snapshot_takeover *takeover = r->config.takeover;
+    const char *objection = takeover != NULL && takeover->check_members != NULL
+                                ? takeover->check_members(takeover->arg, r->log.chosen, r->log.row_count)
+                                : NULL;
+    if (objection != NULL) {
+        return fail(r, ERR_INVALID, "%s", objection);
+    }
     r->result.cluster_id = r->log.cluster_id;
     r->result.member_id = r->log.member_id;
     r->result.members = r->log.chosen;

@@ -39,6 +39,9 @@ struct snapshot_takeover {
     uint64_t replaced; /* the history of this host's old data; 0 = unknown */
     /* The members are only a guess. If the source's voters include all of them, the others are added. */
     bool completes_members;
+    /* Optional. Returns NULL, or why the restore must not go on with these members. */
+    const char *(*check_members)(const void *arg, const struct snapshot_restore_member *members, size_t count);
+    const void *arg;
 };
 
 struct snapshot_restore_config {

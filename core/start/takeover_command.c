@@ -176,6 +176,43 @@ struct kv_member *takeover_other_members(const struct takeover_site *site, size_
     return others;
 }
 
+struct omitted {
+    const char *urls;
+    size_t count;
+};
+
+static void note_omitted(struct omitted *omitted, const struct kv_member *chosen, size_t count,
+                         const struct url_list *urls, struct arena *arena)
+{
+    if (urls->count > 0 && survey_find(chosen, count, UINT64_MAX, urls) == NULL) {
+        omitted->urls = omitted->count++ == 0 ? urls->items[0].text
+                                              : arena_printf(arena, "%s, %s", omitted->urls, urls->items[0].text);
+    }
+}
+
+const char *takeover_other_majority(const struct takeover_site *site, const struct kv_member *chosen, size_t count,
+                                    const char *later_urls, struct arena *arena)
+{
+    const struct start_settings *settings = site->settings;
+    struct omitted of_flags = {0}, of_backup = {0};
+    struct url_list later;
+    for (size_t i = 0; i < settings->initial_count; i++) {
+        note_omitted(&of_flags, chosen, count, &settings->initial[i].peer_urls, arena);
+    }
+    /* Flags that lack a chosen member are older than the data. */
+    if (of_flags.count > count && of_flags.count + count == settings->initial_count) {
+        return of_flags.urls;
+    }
+    if (later_urls == NULL || url_list_parse(arena, later_urls, &later) != NULL) {
+        return NULL;
+    }
+    for (size_t i = 0; i < later.count; i++) {
+        note_omitted(&of_backup, chosen, count, &(struct url_list){.items = &later.items[i], .count = 1}, arena);
+    }
+    /* As many members at other addresses are the operator's list of new hosts. */
+    return of_backup.count > later.count / 2 && count < later.count ? of_backup.urls : NULL;
+}
+
 /* Lost members may have reached any term, and an earlier takeover may have left no trace here. A number that grows with
  * the time passes both. */
 uint64_t takeover_term(const struct takeover_site *site, int64_t wall_ms)

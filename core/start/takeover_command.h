@@ -52,6 +52,10 @@ enum takeover_obstacle takeover_find_obstacle(const struct takeover_site *site);
 
 /* The other members of the site, with the names and peer URLs that they get. One that is left out has `learner` set. */
 struct kv_member *takeover_other_members(const struct takeover_site *site, size_t *count, struct arena *arena);
+/* The peer URLs of members that are not among the chosen ones, if they are a majority of the flags' members or of
+ * later_urls; otherwise NULL. later_urls: the comma-separated peer URLs of a backup that is newer than the data, or NULL. */
+const char *takeover_other_majority(const struct takeover_site *site, const struct kv_member *chosen, size_t count,
+                                    const char *later_urls, struct arena *arena);
 /* A Raft term above any that a client can have seen. */
 uint64_t takeover_term(const struct takeover_site *site, int64_t wall_ms);
 

@@ -284,6 +284,22 @@ def test_the_snapshot_completes_the_members_and_the_cluster_id_may_be_unknown(cl
     start_in_order(cluster, m1, ["a"])
 
 
+def test_a_majority_of_too_few_members_is_refused(cluster, m1, *_):
+    cluster.back_up()
+    cluster.kill()
+    shutil.rmtree(m1.data)
+    settings = m1.config.read_text()
+    list_only_itself(m1)
+    done(m1, "restore", cluster.snapshot)
+    alone = f"{cluster.top}/alone"
+    os.rename(m1.data, alone)
+    refused(m1, "could serve as a second cluster", "restore", MAJORITY, alone)  # only the backups know the others
+    shutil.rmtree(m1.data)
+    os.rename(alone, m1.data)
+    m1.config.write_text(settings)
+    refused(m1, "could serve as a second cluster", "restore", MAJORITY, cluster.snapshot)  # the data is outdated
+
+
 def test_a_drill_is_not_told_to_stop_production(cluster, m1, m2, _):
     m1.stop()
     m1.config.write_text(m1.config.read_text().replace(f":{m1.peer_port}", f":{free_port()}"))

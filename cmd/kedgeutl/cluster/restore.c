@@ -98,7 +98,7 @@ static void note_own_backups(const struct site *site, struct takeover *t)
     if (error != NULL) {
         fprintf(stderr, "Warning: cannot see which revisions earlier restores have used: %s\n", error);
     }
-    takeover_note_backups(t, &destination.catalog);
+    takeover_note_backups(site, t, &destination.catalog);
     destination_close(&destination);
 }
 
@@ -117,7 +117,7 @@ static int restore_from(struct cli_call *call, struct site *site, const char *wh
         describe_data_dir(call, where, past->wal_dir, &t);
     }
     t.revision = past->at_revision != 0 ? past->at_revision : t.revision;
-    takeover_note_backups(&t, &past->destination.catalog);
+    takeover_note_backups(site, &t, &past->destination.catalog);
     if (strcmp(where, site->config.backup_dir) != 0 && *site->config.backup_dir != '\0') {
         note_own_backups(site, &t);
     }

@@ -110,6 +110,32 @@ static void choose_members(const struct site *site, struct takeover *t, struct s
     }
 }
 
+struct member_check {
+    const struct site *site;
+    const struct takeover *takeover;
+};
+
+static const char *check_members(const void *arg, const struct snapshot_restore_member *members, size_t count)
+{
+    const struct member_check *check = arg;
+    const struct site *site = check->site;
+    struct kv_member *chosen = arena_alloc(site->arena, count * sizeof *chosen);
+    for (size_t i = 0; i < count; i++) {
+        chosen[i] = (struct kv_member){.peer_urls = (char *const *)members[i].peer_urls,
+                                       .peer_url_count = members[i].peer_url_count};
+    }
+    const char *missing =
+        takeover_other_majority(&site->found, chosen, count, check->takeover->later_peer_urls, site->arena);
+    return missing == NULL ? NULL
+                           : arena_printf(site->arena,
+                                          "the restore would leave out %s, which initial-cluster or a later backup "
+                                          "lists. They could serve as a second "
+                                          "cluster, so nothing was changed. Restore on a host with current data, or "
+                                          "move this member's data aside and list all members in "
+                                          "initial-cluster. If they were removed, omit --require-majority",
+                                          printable(site->arena, missing));
+}
+
 static uint64_t choose_cluster_id(const struct site *site, const struct takeover *t)
 {
     const struct config *config = &site->config;
@@ -124,10 +150,16 @@ static uint64_t choose_cluster_id(const struct site *site, const struct takeover
                                                 : ids_cluster(founders, config->initial_member_count);
 }
 
-void takeover_note_backups(struct takeover *t, const struct backup_catalog *catalog)
+void takeover_note_backups(const struct site *site, struct takeover *t, const struct backup_catalog *catalog)
 {
     for (size_t i = 0; i < catalog->count; i++) {
         const int64_t revision = catalog->lineages[i].end.revision;
+        const struct backup_manifest *newest = backup_lineage_newest_good(&catalog->lineages[i]);
+        if (site_is_in_backup(site, newest) && newest->revision > site->old.revision &&
+            newest->revision > t->later_revision) {
+            t->later_revision = newest->revision;
+            t->later_peer_urls = arena_printf(site->arena, "%s", newest->peer_urls);
+        }
         t->highest_revision = revision > t->highest_revision ? revision : t->highest_revision;
     }
 }
@@ -218,6 +250,8 @@ const char *takeover_run(struct site *site, struct takeover *t)
         .term = takeover_term(&site->found, site->command_ms),
         .history = t->requires_majority ? random_entropy() | UINT64_C(1) << 63 : 0,
         .replaced = site->found.history,
+        .check_members = t->requires_majority ? check_members : NULL,
+        .arg = &(struct member_check){site, t},
         .completes_members = site->found.members_from_flags && t->requires_majority};
     config.takeover = &takeover;
     config.map_file = true;

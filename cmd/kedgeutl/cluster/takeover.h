@@ -11,8 +11,12 @@ struct takeover {
     struct snapshot_restore_config source; /* only the fields that describe the input, parent_lineage and dry_run */
     const struct backup_manifest *backup;  /* NULL if the source has no manifest */
     int64_t revision;                      /* of the source, or a lower one; 0 = unknown */
-    int64_t highest_revision;              /* from takeover_note_backups */
     bool requires_majority;
+
+    /* From takeover_note_backups. */
+    int64_t highest_revision;
+    int64_t later_revision;      /* of the newest backup that lists this member, if that is newer than its data */
+    const char *later_peer_urls; /* of that backup; NULL = there is none */
 
     struct snapshot_restore_result result;
     bool corrupt;        /* the error is the source's */
@@ -26,8 +30,8 @@ struct takeover {
 const char *takeover_obstacle(const struct site *site);
 /* NULL, or an error if an interrupted takeover has moved the old data away, but has not put the new data in place. */
 const char *takeover_interruption(const struct site *site);
-/* Makes the revisions continue above all those in these backups. */
-void takeover_note_backups(struct takeover *takeover, const struct backup_catalog *catalog);
+/* Makes the revisions continue above all those in these backups, and notes their members. */
+void takeover_note_backups(const struct site *site, struct takeover *takeover, const struct backup_catalog *catalog);
 /* Returns NULL or the error. */
 const char *takeover_run(struct site *site, struct takeover *takeover);
 /* Prints where the old data is, and what the operator does next. */
