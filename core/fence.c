@@ -22,6 +22,7 @@ void fence_init(struct core *core)
     fence->history = kv_history_of(core->kv, fence->filed, core->config.member_id);
     fence->start_commit = raft_status(core->raft).commit;
     fence->takeover = core->config.takeover;
+    fence->clock_base_ms = core->wall_ms - (int64_t)core->now_ms;
     if (fence->takeover.reconsidered) {
         fence->reconsider_ms = core->now_ms + RECONSIDER_ELECTIONS * (uint64_t)core->config.election_ms;
     }
@@ -139,7 +140,9 @@ static void describe_self(const struct core *core, Kedgepb__History *out, struct
 Kedgepb__History *core_history_describe(const struct core *core, struct arena *arena)
 {
     const struct kv_lineage *lineage = core_lineage(core);
-    Kedgepb__History *out = takeover_describe(&core->fence.takeover, core->kv, propose_wall_now_ms(core), arena);
+    struct takeover_state state = core->fence.takeover;
+    state.set_back_ms += takeover_set_back_ms(core->fence.clock_base_ms, core->wall_ms - (int64_t)core->now_ms);
+    Kedgepb__History *out = takeover_describe(&state, core->kv, propose_wall_now_ms(core), arena);
     out->id = core_history(core);
     out->fingerprint = lineage->fingerprint;
     out->origin = lineage->origin;

@@ -378,6 +378,7 @@ struct fence {
     bool out;
     uint64_t retry_ms; /* 0 = the last job did not fail */
     struct takeover_state takeover;
+    int64_t clock_base_ms;  /* the wall clock minus the monotonic one, when this run started */
     uint64_t declines;      /* for its standing */
     uint64_t reconsider_ms; /* no restart for a restore before this time */
     bool warned;            /* CORE_CONFLICT_WARNED was reported */

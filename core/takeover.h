@@ -23,12 +23,15 @@ struct takeover_state {
     uint64_t address; /* takeover_address of its configured peer URLs */
     int64_t write_ms; /* of the last client write in its log; equals command_ms until there is one */
     int64_t command_ms;
+    int64_t set_back_ms; /* by how much the clock was set back since the command, as NTP does on a new host */
     uint64_t source;
     bool with_others;  /* the command expected other members */
     bool reconsidered; /* this run follows a restart for a conflict, which has changed nothing */
 };
 
 uint64_t takeover_address(const char *const *peer_urls, size_t count);
+/* Compares two readings of the wall clock minus a monotonic one. */
+int64_t takeover_set_back_ms(int64_t then_ms, int64_t now_ms);
 /* Whether a restore must not drop this entry. Elections, lease expiry, compactions and alarms do not count. */
 bool takeover_is_client_write(const struct raft_entry *entry);
 /* Whether the member belongs to a restored cluster, and has yet to see a majority of it. */

@@ -11,9 +11,16 @@
 #define DESCRIBED_MEMBERS 16
 #define NAME_BYTES 100
 
+#define JITTER_MS 500 /* a busy host may pause between reading two clocks */
+
 uint64_t takeover_address(const char *const *peer_urls, size_t count)
 {
     return ids_member(peer_urls, count, "");
+}
+
+int64_t takeover_set_back_ms(int64_t then_ms, int64_t now_ms)
+{
+    return then_ms - now_ms > JITTER_MS ? then_ms - now_ms : 0;
 }
 
 /* --- client writes ------------------------------------------------------------------------------------------------ */
@@ -123,10 +130,12 @@ Kedgepb__History *takeover_describe(const struct takeover_state *state, const st
     Kedgepb__History *out = takeover_describe_members(members, count, state->command_ms != 0, arena);
     Kedgepb__Standing *standing = out->standing;
     standing->address = state->address;
+    const int64_t command_ms = state->command_ms - state->set_back_ms;
+    const int64_t write_ms = state->write_ms == state->command_ms ? command_ms : state->write_ms;
     standing->has_write_age = state->write_ms != 0;
-    standing->write_age_ms = standing->has_write_age ? wall_ms - state->write_ms : 0;
-    standing->has_command_age = state->command_ms != 0 && state->command_ms <= wall_ms;
-    standing->command_age_ms = standing->has_command_age ? wall_ms - state->command_ms : 0;
+    standing->write_age_ms = standing->has_write_age ? wall_ms - write_ms : 0;
+    standing->has_command_age = state->command_ms != 0 && command_ms <= wall_ms;
+    standing->command_age_ms = standing->has_command_age ? wall_ms - command_ms : 0;
     standing->source = state->source;
     if (kv != NULL) {
         out->revision = kv_revision(kv);

@@ -14,6 +14,7 @@
 #ifndef SNAPSHOT_RESTORE_H
 #define SNAPSHOT_RESTORE_H
 
+#include "base/os/boot.h"
 #include "snapshot/input.h"
 #include "snapshot/status.h"
 
@@ -32,6 +33,7 @@ struct snapshot_restore_member {
 struct snapshot_takeover {
     uint64_t cluster_id;
     int64_t command_ms; /* wall clock: the other members give up only writes from before this time */
+    struct boot boot;   /* at that time */
     uint64_t term;      /* the Raft term to continue with */
     /* With --require-majority, a random history ID: all members are voters, and must know it before their first vote.
      * With 0, the restored member is the only voter, and the others are learners. */

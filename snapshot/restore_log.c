@@ -230,8 +230,9 @@ int restore_log_write(struct restore_log *log, const struct wal_config *wal, con
     int error = write_snap(log, wal->fs, snap_dir, &conf);
     error = error != 0 ? error : write_wal(log, wal, &conf);
     if (error == 0 && log->config->takeover != NULL) {
-        const struct takeover_file record = {log->member_id, log->config->takeover->command_ms, source, log->row_count,
-                                             log->config->takeover->replaced};
+        const struct takeover_file record = {
+            log->member_id, log->config->takeover->command_ms, source,
+            log->row_count, log->config->takeover->replaced,   log->config->takeover->boot};
         error = take_reason(log, takeover_file_write(wal->fs, snap_dir, &record), NULL);
     }
     free(conf.voters.ids);

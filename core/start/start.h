@@ -58,6 +58,7 @@ struct start_host {
     const char *(*check_cluster)(struct start *start, enum start_entry entry, uint64_t *id);
 
     int64_t (*wall_ms)(struct start *start);
+    struct boot (*boot)(void); /* optional */
     /* Optional. A repair has begun or finished. */
     void (*report)(struct start *start, const struct repair_record *record);
     /* Optional. An action that changes files is done. */

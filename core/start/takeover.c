@@ -56,8 +56,12 @@ static struct takeover_file date_old_restore(const struct start *start)
     const bool by_snap = dating.aside_ms == 0 || (dating.snap_ms != 0 && dating.snap_ms < dating.aside_ms);
     const int64_t command_ms = by_snap ? dating.snap_ms : dating.aside_ms;
     /* Without a date, the restore counts as older than every write. */
-    return (struct takeover_file){start->facts.files.self.node_id, command_ms > 0 ? command_ms : 1,
-                                  (uint64_t)kv_lineage(start->kv)->fork_revision, count, 0};
+    return (struct takeover_file){start->facts.files.self.node_id,
+                                  command_ms > 0 ? command_ms : 1,
+                                  (uint64_t)kv_lineage(start->kv)->fork_revision,
+                                  count,
+                                  0,
+                                  {0}};
 }
 
 /* --- this member's files ------------------------------------------------------------------------------------------ */
@@ -71,6 +75,17 @@ static uint64_t own_address(const struct url_list *urls)
     const uint64_t address = takeover_address(texts, urls->count);
     free(texts);
     return address;
+}
+
+static struct boot current_boot(const struct start *start)
+{
+    return start->host->boot != NULL ? start->host->boot() : (struct boot){0};
+}
+
+static int64_t set_back_since(const struct start *start, struct boot then)
+{
+    const struct boot now = then.id != 0 ? current_boot(start) : then;
+    return now.id == then.id ? takeover_set_back_ms(then.wall_ms, now.wall_ms) : 0;
 }
 
 static int64_t write_time(const struct start *start)
@@ -125,6 +140,7 @@ int start_inspect_takeover(struct start *start)
     files->takeover = (struct takeover_state){.address = own_address(&settings->self.peer_urls),
                                               .write_ms = never_started ? record.command_ms : write_time(start),
                                               .command_ms = record.command_ms,
+                                              .set_back_ms = set_back_since(start, record.boot),
                                               .source = record.source,
                                               .with_others = record.members > 1,
                                               .reconsidered = (files->marks & REPAIR_MARK_RECONSIDER) != 0};
@@ -259,8 +275,12 @@ int start_enter_takeover(struct start *start)
     const struct takeover_party *restore = start_joins_restore(&start->facts) ? start->facts.takeover.restore : NULL;
     struct takeover_file record = {0};
     if (restore != NULL) {
-        record = (struct takeover_file){start->facts.joiner_id, takeover_command_ms(restore),
-                                        restore->said->standing->source, restore->said->n_members, 0};
+        record = (struct takeover_file){start->facts.joiner_id,
+                                        takeover_command_ms(restore),
+                                        restore->said->standing->source,
+                                        restore->said->n_members,
+                                        0,
+                                        current_boot(start)};
     }
     int error = takeover_file_write(wal->fs, start->settings.snap_dir, &record);
     if (error == 0 && restore != NULL) {

@@ -8,7 +8,9 @@
 #include <stdlib.h>
 
 #define PREFIX "restore"
-enum { DIGITS = 16, VALUES = 5 };
+#define VALUE "-%016" PRIx64
+#define MAX_MS (INT64_MAX >> 8)
+enum { DIGITS = 16, VALUES = 7 };
 
 bool takeover_file_parse(const char *name, struct takeover_file *out)
 {
@@ -23,15 +25,17 @@ bool takeover_file_parse(const char *name, struct takeover_file *out)
         }
         values[i] = strtoull(name + 1, NULL, 16);
     }
-    *out = (struct takeover_file){values[0], (int64_t)values[1], values[2], values[3], values[4]};
-    return *name == '\0' && out->command_ms > 0 && out->command_ms <= INT64_MAX >> 8;
+    *out = (struct takeover_file){values[0], (int64_t)values[1], values[2],
+                                  values[3], values[4],          {values[5], (int64_t)values[6]}};
+    return *name == '\0' && out->command_ms > 0 && out->command_ms <= MAX_MS && out->boot.wall_ms >= -MAX_MS &&
+           out->boot.wall_ms <= MAX_MS;
 }
 
 static char *path_of(const char *snap_dir, const struct takeover_file *record)
 {
-    return mem_printf("%s/" PREFIX "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64, snap_dir,
-                      record->member_id, (uint64_t)record->command_ms, record->source, record->members,
-                      record->replaced);
+    return mem_printf("%s/" PREFIX VALUE VALUE VALUE VALUE VALUE VALUE VALUE, snap_dir, record->member_id,
+                      (uint64_t)record->command_ms, record->source, record->members, record->replaced, record->boot.id,
+                      (uint64_t)record->boot.wall_ms);
 }
 
 struct search {

@@ -6,6 +6,7 @@
 #ifndef RAFT_WAL_TAKEOVER_FILE_H
 #define RAFT_WAL_TAKEOVER_FILE_H
 
+#include "base/os/boot.h"
 #include "raft/wal/wal_fs.h"
 
 struct takeover_file {
@@ -14,6 +15,7 @@ struct takeover_file {
     uint64_t source;    /* identifies the restored data */
     uint64_t members;   /* how many the command has restored or expects */
     uint64_t replaced;  /* the history of the data that the command has set aside on this host; 0 = unknown */
+    struct boot boot;   /* when command_ms was taken */
 };
 
 bool takeover_file_parse(const char *name, struct takeover_file *out);

@@ -333,6 +333,7 @@ static const struct start_host host = {.open_backend = open_backend,
                                        .prepare = prepare,
                                        .check_cluster = check_cluster,
                                        .wall_ms = wall_ms,
+                                       .boot = boot_now,
                                        .report = report,
                                        .acted = acted};
 

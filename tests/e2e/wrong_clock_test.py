@@ -7,7 +7,9 @@ import time
 
 import tally
 from cluster import Cluster, put
-from programs import has_sanitizer, said
+from emergency_test import done
+from programs import environment, has_sanitizer, said
+from restore_rules_test import MAJORITY, last_advice, listen, run_scenario, start_in_order
 from tally import check_equal, wait_for
 
 SHIFTED_CLOCK = """
@@ -51,12 +53,37 @@ def a_time_selects_no_later_write(library, shift_s):
             check_equal(f"the value on {member.name}", said(member, "get", member.name, "--print-value-only"), "good\n")
 
 
+def a_restore_on_a_fast_clock_drops_no_later_write(library):
+    def shifted(seconds):
+        return {"LD_PRELOAD": library, "SHIFT_S": str(seconds)}
+
+    def scenario(cluster, m1, m2, m3):
+        cluster.kill()
+        done(m1, "restore", MAJORITY, cluster.snapshot, env=environment(**shifted(3604)))
+        ran = time.time()
+        cluster.start(m2, m3)
+        cluster.put("c")
+        cluster.kill()
+        wait_for("the time that the command has recorded", lambda: time.time() > ran + 4)
+        m1.environment = shifted(3600)
+        listen(m1)
+        m2.begin()
+        last_advice(m1, "the restore will not take effect")
+        m2.kill()
+        done(m1, "restore", MAJORITY, cluster.snapshot, env=environment(**m1.environment))
+        start_in_order(cluster, m1, ["a"])  # an offset alone does no harm
+
+    scenario.__name__ = "a_restore_on_a_fast_clock_drops_no_later_write"
+    run_scenario(scenario)
+
+
 def main():
     if has_sanitizer():
         tally.skip_all("a sanitizer's runtime excludes a preloaded library")
     with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as top:
         subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-", "-o", f"{top}/clock.so"], input=SHIFTED_CLOCK, text=True, check=True)
         tally.scenario(a_time_selects_no_later_write, f"{top}/clock.so", -2)
+        a_restore_on_a_fast_clock_drops_no_later_write(f"{top}/clock.so")
     tally.end()
 
 

@@ -142,6 +142,7 @@ static void ask_all(struct site *site, struct peer_urls *urls)
     const struct survey_asker asker = {0};
     struct takeover_site *found = &site->found;
     site->command_ms = clock_wall_ns() / 1000000;
+    site->boot = boot_now();
     found->reply_count = 0;
     while (found->reply_count < urls->count && found->reply_count < MAX_URLS) {
         const size_t first = found->reply_count;

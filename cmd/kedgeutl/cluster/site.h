@@ -3,6 +3,7 @@
 #ifndef CMD_KEDGEUTL_CLUSTER_SITE_H
 #define CMD_KEDGEUTL_CLUSTER_SITE_H
 
+#include "base/os/boot.h"
 #include "cmd/kedgeutl/cluster/old_data.h"
 #include "cmd/kedgeutl/cluster/site_config.h"
 #include "cmd/kedgeutl/destination.h"
@@ -25,6 +26,7 @@ struct site {
     struct start_settings settings;
     struct takeover_site found;
     int64_t command_ms; /* when the survey began */
+    struct boot boot;
 };
 
 /* `call` has SITE_CONFIG_FLAGS. Unless `only_look` is set, the member must be stopped, and cannot start until

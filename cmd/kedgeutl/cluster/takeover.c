@@ -247,6 +247,7 @@ const char *takeover_run(struct site *site, struct takeover *t)
     const struct snapshot_takeover takeover = {
         .cluster_id = choose_cluster_id(site, t),
         .command_ms = site->command_ms,
+        .boot = site->boot,
         .term = takeover_term(&site->found, site->command_ms),
         .history = t->requires_majority ? random_entropy() | UINT64_C(1) << 63 : 0,
         .replaced = site->found.history,
