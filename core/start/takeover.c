@@ -273,13 +273,15 @@ int start_enter_takeover(struct start *start)
 {
     const struct wal_config *wal = &start->settings.wal;
     const struct takeover_party *restore = start_joins_restore(&start->facts) ? start->facts.takeover.restore : NULL;
+    const struct start_files *files = &start->facts.files;
+    const uint64_t replaced = files->empty || start->facts.pending ? files->replaced : files->history;
     struct takeover_file record = {0};
     if (restore != NULL) {
         record = (struct takeover_file){start->facts.joiner_id,
                                         takeover_command_ms(restore),
                                         restore->said->standing->source,
                                         restore->said->n_members,
-                                        0,
+                                        replaced,
                                         current_boot(start)};
     }
     int error = takeover_file_write(wal->fs, start->settings.snap_dir, &record);

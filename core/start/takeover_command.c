@@ -128,7 +128,8 @@ enum takeover_obstacle takeover_find_obstacle(const struct takeover_site *site)
     if (site->stranger_url != NULL) {
         return OBSTACLE_NOT_LISTED;
     }
-    if (survey->expected || (survey->awaited && survey->quorum)) {
+    const bool has_joined = site->history != 0 && site->history == survey->history; /* but may never have published */
+    if ((survey->expected && !has_joined) || (survey->awaited && survey->quorum)) {
         return OBSTACLE_EXPECTED;
     }
     if (survey->quorum) {

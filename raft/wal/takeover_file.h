@@ -14,7 +14,7 @@ struct takeover_file {
     int64_t command_ms; /* when the command ran, by this host's clock; 0 = there is no record */
     uint64_t source;    /* identifies the restored data */
     uint64_t members;   /* how many the command has restored or expects */
-    uint64_t replaced;  /* the history of the data that the command has set aside on this host; 0 = unknown */
+    uint64_t replaced;  /* the history of the data that this host has set aside for the restore; 0 = unknown */
     struct boot boot;   /* when command_ms was taken */
 };
 
