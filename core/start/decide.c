@@ -38,6 +38,11 @@ static bool has_diverged(const struct start_facts *f)
     return (f->files.marks & REPAIR_MARK_DIVERGED) != 0;
 }
 
+bool start_has_only_intact_copy(const struct start_facts *f)
+{
+    return f->files.backend_intact && f->files.has_keys && f->survey.corrupt && !f->survey.foreign;
+}
+
 /* --- advice ------------------------------------------------------------------------------------------------------- */
 
 static unsigned last_resort(const struct start_facts *f)
@@ -62,6 +67,9 @@ static unsigned recovery_advice(const struct start_facts *f)
     const bool alone = !f->files.has_peers && f->survey.members == NULL && f->files.damage != START_ENTRIES_LOST;
     if (alone || forces(f)) {
         return own;
+    }
+    if (start_has_only_intact_copy(f)) {
+        return ADVICE_START_OTHERS | own;
     }
     const bool is_member = f->survey.members == NULL ? !f->survey.foreign : f->survey.self != NULL;
     const bool rejoins_by_itself = repairs(f) && is_member && !is_started_learner(&f->survey) && !f->survey.alone &&
@@ -126,6 +134,9 @@ static enum start_reason obstacle_to_replacement(const struct start_facts *f)
     }
     if (doubt_about_history(f) != START_NO_REASON) {
         return doubt_about_history(f);
+    }
+    if (start_has_only_intact_copy(f)) {
+        return START_ONLY_INTACT_COPY;
     }
     if (survey->alone || f->help == START_HELP_NEVER) {
         return START_NO_REPLACEMENT;
@@ -414,6 +425,8 @@ const char *start_reason_text(enum start_reason reason)
             "the cluster has a place for this member, but no quorum of the cluster confirms it",
         [START_NEEDS_NEW_ID] =
             "the member may have lost its vote or entries that it acknowledged, so it needs a new ID",
+        [START_ONLY_INTACT_COPY] =
+            "the member needs a new ID, but keeps its data, because every peer that responds has a corrupt database",
         [START_WRONG_WAL_DIR] = "the data directory has a WAL, so --wal-dir may be wrong",
         [START_FOREIGN_CLUSTER] = "the other members have another history, and may lack writes that this member has",
         [START_QUORUM_RUNS] =

@@ -135,6 +135,7 @@ enum start_reason {
     START_NO_QUORUM,
     START_UNCONFIRMED_LEARNER,
     START_NEEDS_NEW_ID,
+    START_ONLY_INTACT_COPY,
     START_WRONG_WAL_DIR,
     START_FOREIGN_CLUSTER,
     START_UNPROVEN_CLUSTER,
@@ -179,6 +180,9 @@ struct start_decision start_decide(const struct start_facts *facts);
 
 /* Whether the rules of a restore (core/takeover.h) let the member join the surveyed cluster. */
 bool start_joins_restore(const struct start_facts *facts);
+
+/* Whether the member's database is intact, and no peer could replace it. */
+bool start_has_only_intact_copy(const struct start_facts *facts);
 
 /* --force-new-cluster is set, and has not taken effect yet. */
 bool start_forces(const struct start_settings *settings, unsigned marks);

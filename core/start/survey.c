@@ -263,9 +263,12 @@ static struct survey view_of(const struct combining *c, uint64_t history)
     }
     qsort(view.peers, view.peer_count, sizeof *view.peers, by_preference);
     bool restored = false;
+    view.corrupt = true;
     for (const struct survey_reply *reply = c->replies; reply < c->replies + c->count; reply++) {
         const Kedgepb__History *said = reply->party.said;
         restored |= said != NULL && said->id == history && said->standing != NULL && said->standing->source != 0;
+        view.corrupt &= reply->failure != NULL || reply->status.history != history ||
+                        (said != NULL && said->standing != NULL && said->standing->corrupt);
         view.removed |= is_of(reply, history) && reply->status.removed;
         view.replaces_voter |= is_of(reply, history) && reply->status.replaces_voter;
     }

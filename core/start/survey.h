@@ -57,6 +57,7 @@ struct survey {
     size_t member_count;
     bool foreign; /* that history is not the asker's; with a failure: a cluster with another ID lists its peer URLs */
     bool serves;  /* some member has started; until then the list may be incomplete */
+    bool corrupt; /* every member of that history that responded has a corrupt database, and cannot rebuild it */
     bool quorum;  /* a majority of the voters responded, so the view is not stale */
 
     const struct kv_member *self; /* the member with the asker's ID, or else with one of its peer URLs; may be NULL */
