@@ -68,6 +68,7 @@ struct machine_verdict {
     enum start_result result;
     struct start_decision decision;
     bool foreign;     /* the advice says that the peers lack, or may lack, this member's data */
+    bool only_copy;   /* the peers' databases are corrupt */
     uint64_t history; /* the peers' */
     unsigned listed;  /* the slots in the peers' member list */
 };

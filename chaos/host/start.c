@@ -269,6 +269,7 @@ static void record_verdict(struct machine *m, enum start_result result)
                                             (start->facts.files.marks & REPAIR_MARK_DIVERGED) != 0 ||
                                             start->decision.reason == START_UNPROVEN_CLUSTER ||
                                             (start->decision.advice & ADVICE_FORCE_HERE) != 0,
+                                 .only_copy = start_has_only_intact_copy(&start->facts),
                                  .history = survey->history,
                                  .listed = network_slots(m->network, survey->members, survey->member_count)};
     if (result != START_READY && (result != before.result || start->decision.reason != before.decision.reason ||

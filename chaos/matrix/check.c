@@ -34,7 +34,10 @@ static void check_leader(struct member *leader, uint64_t term)
     size_t forgot = 0, lack = 0;
     each_member(m, t)
     {
-        if (m->incarnation == leader->incarnation && !write_set_is_empty(write_set_minus(lacks, logged_by(m)))) {
+        const bool is_joining = m->incarnation == INCARNATION_NONE && member_runs(m) &&
+                                m->machine.identity.history == leader->machine.identity.history;
+        if ((m->incarnation == leader->incarnation || is_joining) &&
+            !write_set_is_empty(write_set_minus(lacks, logged_by(m)))) {
             forgot += m->forgot;
             lack++;
         }
@@ -55,6 +58,18 @@ static void note_snapshot(struct member *sender, struct member *receiver)
     const bool lags =
         core_raft_status(receiver->machine.core).last_index < core_raft_status(sender->machine.core).applied;
     receiver->needed_wrong_copy |= lags && !write_set_has(&sent.right, WRITE_ALTERED);
+}
+
+/* A quorum that has forgotten entries may also reuse their term. A member that still has them then takes them for the new
+ * entries at the same indexes. */
+static void excuse_displaced(struct member *m, struct write_set applied)
+{
+    struct ledger *ledger = &m->trial->ledger;
+    if (m->incarnation == INCARNATION_ORIGIN && !write_set_is_empty(write_set_and(applied, ledger->forgotten))) {
+        const struct write_set displaced = write_set_minus(ledger->at_reused_index, applied);
+        ledger->forgotten = write_set_or(ledger->forgotten, displaced);
+        ledger_excuse(m->trial, COUNT_LIMIT_FORGOTTEN, displaced);
+    }
 }
 
 static bool compares_hashes(const struct trial *t)
@@ -125,6 +140,7 @@ static void check_reads(struct member *m)
 {
     struct trial *t = m->trial;
     const struct write_set own = member_applied(m).present;
+    excuse_displaced(m, own);
     const struct write_set known = write_set_minus(t->ledger.acknowledged, t->ledger.forgotten);
     const struct write_set lacks =
         write_set_minus(write_set_and(t->incarnations[m->incarnation].acknowledged, known), own);
@@ -234,6 +250,9 @@ void check_settled(struct trial *t)
 
 void check_outcome(struct trial *t)
 {
+    if (t->result->counts[COUNT_FULL_DISK] != 0) {
+        trial_settle(t); /* an alarm clears only after a second without a restart */
+    }
     const unsigned first = t->write_count;
     bool has_wrong_value = false;
     if (t->over) {
@@ -270,7 +289,7 @@ void check_yield(struct machine *machine, struct machine *other)
     struct member *m = member_of(machine);
     struct trial *t = m->trial;
     const unsigned restore = member_of(other)->incarnation;
-    size_t connected = 1;
+    size_t connected = core_raft_status(machine->core).voter;
     each_member(peer, t)
     {
         const struct kv_member *listed = listed_at(m, peer);

@@ -124,7 +124,7 @@ static void accept_loss(struct member *home, struct member *m, enum loss loss)
         const struct write_set own = member_stores(m);
         trial_count(m->trial, loss == LOSS_OF_VALUE ? COUNT_CHOOSE_DATA : COUNT_CHOOSE_HISTORY);
         ledger_permit(m->trial, loss == LOSS_OF_VALUE ? write_set_and(own, altered_write())
-                                                      : write_set_minus(own, member_applied(home).right));
+                                                      : write_set_minus(own, member_stores(home)));
     }
 }
 

@@ -147,5 +147,9 @@ void ledger_acknowledge(struct member *m, unsigned number)
     trial_note(t, "m%u acknowledges write %u", m->machine.slot, number);
     write_set_add(&t->ledger.acknowledged, number);
     write_set_add(&t->incarnations[m->incarnation].acknowledged, number);
+    if (t->origin != NULL && m->incarnation == INCARNATION_ORIGIN &&
+        kv_applied_index(core_kv(m->machine.core)) <= t->origin->last_index) {
+        write_set_add(&t->ledger.at_reused_index, number);
+    }
     check_exclusive(m, number);
 }

@@ -161,7 +161,7 @@ struct origin {
     struct machine_flags flags[MACHINES_MAX];
     struct source backup;
     uint64_t cluster_id;
-    uint64_t end_ms;
+    uint64_t last_index, end_ms; /* last_index: of the last acknowledged write */
 };
 
 struct member {
@@ -185,9 +185,10 @@ struct member {
 struct ledger {
     struct write_set acknowledged; /* without those of the origin that the cell's states have destroyed */
     struct write_set permitted, excused;
-    struct write_set forgotten; /* by a quorum, so the members of one history may disagree about them */
-    unsigned serving;           /* the last incarnation that needs a majority and has started to acknowledge writes */
-    bool is_due;                /* some member's files have changed, other than by appending */
+    struct write_set forgotten;       /* by a quorum, so the members of one history may disagree about them */
+    struct write_set at_reused_index; /* of an entry that the origin had committed */
+    unsigned serving; /* the last incarnation that needs a majority and has started to acknowledge writes */
+    bool is_due;      /* some member's files have changed, other than by appending */
 };
 
 /* The writes that a database has, and those of them whose value is right. */

@@ -111,11 +111,16 @@ static struct histories histories_in(struct round *r, const struct status *statu
 static const struct history_side *choose_side(struct trial *t, struct histories histories)
 {
     for (const struct history_side *side = histories.sides; side < histories.sides + histories.count; side++) {
-        if (t->kept != INCARNATION_NONE && member_named(t, side->members[0]->name)->incarnation == t->kept) {
+        if (t->kept != INCARNATION_NONE && side->members[0]->n_members > 0 &&
+            member_named(t, side->members[0]->name)->incarnation == t->kept) {
             return side;
         }
     }
-    return &histories.sides[random_below(&t->random, histories.count)];
+    size_t chosen = random_below(&t->random, histories.count);
+    for (size_t i = 0; i < histories.count && histories.sides[chosen].members[0]->n_members == 0; i++) {
+        chosen = (chosen + 1) % histories.count; /* the advice does not offer a side without data */
+    }
+    return &histories.sides[chosen];
 }
 
 /* The restored member's files still equal its source. */
@@ -134,7 +139,7 @@ static bool repeat_restore(struct member *keeper, struct histories histories, co
 static bool give_way(struct member *m, struct member *keeper)
 {
     m->trial->kept = keeper->incarnation;
-    command_move_data(m, member_applied(keeper).right);
+    command_move_data(m, member_stores(keeper));
     member_start(m);
     return true;
 }
@@ -272,7 +277,7 @@ static bool prefers_own(const struct round *r, struct member *m)
 
 static bool others_have_quorum(const struct round *r, struct member *m)
 {
-    return r->home != NULL && !prefers_own(r, m);
+    return r->home != NULL && !prefers_own(r, m) && !m->machine.verdict.only_copy;
 }
 
 static bool take_cluster_flags(struct member *m, unsigned slots)

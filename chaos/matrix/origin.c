@@ -92,6 +92,7 @@ static void live(struct trial *t, struct origin *origin)
         store_all(t, &unused);
     }
     origin->cluster_id = any_but_lagging(t)->machine.cluster_id;
+    origin->last_index = core_raft_status(any_but_lagging(t)->machine.core).commit;
     buffer_free(&unused);
 }
 

@@ -33,7 +33,13 @@ static void restore(struct member *m, const struct source *source, unsigned slot
     struct trial *t = m->trial;
     trial_stop_all(t);
     if (t->options.has_config_file) {
-        (void)command_take_over(m, source, true);
+        /* With all members stopped, it refuses only a member list that is too short, and says to do this. */
+        if (!command_take_over(m, source, true)) {
+            ledger_permit_only_copies(m);
+            member_empty(m);
+            m->machine.flags.initial = trial_slots(t);
+            (void)command_take_over(m, source, true);
+        }
         start_over_with(m);
         return;
     }

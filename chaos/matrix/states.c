@@ -119,6 +119,12 @@ void member_empty(struct member *m)
     member_stop(m);
     volume_free(&m->machine.volume);
     m->machine.volume = volume_new();
+    each_member(other, m->trial)
+    {
+        if (other->forgot) {
+            m->trial->incarnations[other->incarnation].term = 0; /* an old copy and an empty host can repeat a term */
+        }
+    }
     m->incarnation = m->overtaken = INCARNATION_NONE;
     m->forgot = m->founded_alone = false;
     m->trial->ledger.is_due = true;

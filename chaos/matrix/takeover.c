@@ -117,9 +117,9 @@ static unsigned choose_slots(struct site *site)
     return slots;
 }
 
-static int64_t highest_revision(const struct site *site)
+static int64_t highest_revision(const struct site *site, int64_t highest)
 {
-    int64_t highest = site->kv != NULL ? kv_revision(site->kv) : 0;
+    highest = site->kv != NULL && kv_revision(site->kv) > highest ? kv_revision(site->kv) : highest;
     for (size_t i = 0; i < site->found.reply_count; i++) {
         highest = site->replies[i].status.revision > highest ? site->replies[i].status.revision : highest;
     }
@@ -142,7 +142,7 @@ static void take_over(struct site *site, const struct source *source, bool requi
     const struct snapshot_restore_config config = {
         .takeover = &takeover,
         .bump_revision = SNAPSHOT_RESTORE_BUMP_AUTO,
-        .bump_to = snapshot_restore_revision_above(highest_revision(site), site->command_ms),
+        .bump_to = snapshot_restore_revision_above(highest_revision(site, source->revision), site->command_ms),
         .token = arena_printf(&site->arena, "takeover-%u", incarnation)};
     ledger_permit(t, write_set_minus(write_set_range(0, site->earlier_writes), source->writes));
     const size_t members = member_restore(m, source, choose_slots(site), incarnation, config);
@@ -157,6 +157,22 @@ static void take_over(struct site *site, const struct source *source, bool requi
 
 /* --- the commands ------------------------------------------------------------------------------------------------- */
 
+/* A list that comes from the flags omits none of their members, however the source completes it. */
+static bool omits_majority(struct site *site)
+{
+    const struct network *network = &site->member->trial->network;
+    const unsigned slots = choose_slots(site);
+    struct kv_member chosen[MACHINES_MAX];
+    size_t count = 0;
+    for (unsigned slot = 0; slot < network->count; slot++) {
+        if ((slots >> slot & 1) != 0) {
+            chosen[count++] = (struct kv_member){
+                .peer_urls = (char *const *)&network->members[slot].peer_urls.items[0].text, .peer_url_count = 1};
+        }
+    }
+    return takeover_other_majority(&site->found, chosen, count, NULL, &site->arena) != NULL;
+}
+
 bool command_take_over(struct member *m, const struct source *source, bool requires_majority)
 {
     struct site site;
@@ -164,12 +180,13 @@ bool command_take_over(struct member *m, const struct source *source, bool requi
     const enum takeover_obstacle obstacle = takeover_find_obstacle(&site.found);
     trial_note(m->trial, "operator: kedgeutl restore%s on m%u: obstacle %d",
                requires_majority ? " --require-majority" : "", m->machine.slot, (int)obstacle);
-    if (obstacle == OBSTACLE_NONE) {
+    const bool proceeds = obstacle == OBSTACLE_NONE && !(requires_majority && omits_majority(&site));
+    if (proceeds) {
         trial_count(m->trial, COUNT_TAKEOVER);
         take_over(&site, source, requires_majority);
     }
     site_close(&site);
-    return obstacle == OBSTACLE_NONE;
+    return proceeds;
 }
 
 struct recover_result command_recover(struct member *m)
