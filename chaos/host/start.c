@@ -293,7 +293,8 @@ void machine_start(struct machine *m)
     memory_fs_fail(m->volume.disk, 0, 0, false);
     const bool before_forcing =
         m->starting.start.decision.action == START_FORCE && m->starting.start.forced.last_index == 0;
-    if (result == START_FAILED && m->starting.start.subject == START_OF_ACTION && !before_forcing) {
+    const bool before_joining = m->starting.start.decision.action == START_JOIN && m->volume.backend != NULL;
+    if (result == START_FAILED && m->starting.start.subject == START_OF_ACTION && !before_forcing && !before_joining) {
         CALL_HOOK(m, acted, m, m->starting.start.decision.action);
     }
     result = crashed ? START_FAILED : result;

@@ -86,6 +86,7 @@ static void site_open(struct site *site, struct member *m)
     }
     read_wal(site, &site->settings.wal);
     (void)repair_marks_read(&site->settings.log, &site->found.marks);
+    (void)takeover_file_read(site->settings.wal.fs, HOST_SNAP_DIR, 0, &site->found.earlier);
     memory_fs_quiet(volume->disk, false);
     ask_peers(site);
     for (unsigned ms = 0; ms < STEP_DOWN_MS && takeover_find_obstacle(&site->found) == OBSTACLE_LEADER;
@@ -137,7 +138,7 @@ static void take_over(struct site *site, const struct source *source, bool requi
                                                .command_ms = site->command_ms,
                                                .term = takeover_term(found, site->command_ms),
                                                .history = requires_majority ? random_next(&t->random) | 1 : 0,
-                                               .replaced = found->history,
+                                               .replaced = takeover_replaced(found),
                                                .completes_members = found->members_from_flags && requires_majority};
     const struct snapshot_restore_config config = {
         .takeover = &takeover,

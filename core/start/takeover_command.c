@@ -214,6 +214,12 @@ const char *takeover_other_majority(const struct takeover_site *site, const stru
     return of_backup.count > later.count / 2 && count < later.count ? of_backup.urls : NULL;
 }
 
+uint64_t takeover_replaced(const struct takeover_site *site)
+{
+    const bool is_unused = site->earlier.replaced != 0 && site->write_ms == site->earlier.command_ms;
+    return is_unused ? site->earlier.replaced : site->history;
+}
+
 /* Lost members may have reached any term, and an earlier takeover may have left no trace here. A number that grows with
  * the time passes both. */
 uint64_t takeover_term(const struct takeover_site *site, int64_t wall_ms)

@@ -4,6 +4,7 @@
 #define CORE_START_TAKEOVER_COMMAND_H
 
 #include "core/start/survey.h"
+#include "raft/wal/takeover_file.h"
 
 /* What the command finds on a host. 0 = unknown. */
 struct takeover_site {
@@ -16,6 +17,7 @@ struct takeover_site {
     struct raft_position last; /* index 0 = the data is not usable */
     int64_t write_ms;
     unsigned marks;
+    struct takeover_file earlier; /* of the restore that this data belongs to */
 
     struct survey_reply *replies; /* of every known peer URL */
     size_t reply_count;
@@ -56,6 +58,8 @@ struct kv_member *takeover_other_members(const struct takeover_site *site, size_
  * later_urls; otherwise NULL. later_urls: the comma-separated peer URLs of a backup that is newer than the data, or NULL. */
 const char *takeover_other_majority(const struct takeover_site *site, const struct kv_member *chosen, size_t count,
                                     const char *later_urls, struct arena *arena);
+/* The history that this host must not join again. A restore that nothing has followed passes its own on. */
+uint64_t takeover_replaced(const struct takeover_site *site);
 /* A Raft term above any that a client can have seen. */
 uint64_t takeover_term(const struct takeover_site *site, int64_t wall_ms);
 

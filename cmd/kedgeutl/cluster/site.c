@@ -178,6 +178,8 @@ void site_survey(struct site *site)
                                          .replies = arena_alloc(site->arena, MAX_URLS * sizeof(struct survey_reply))};
     (void)repair_marks_read(&(struct repair_log){.fs = wal_fs_posix(), .data_dir = config->data_dir},
                             &site->found.marks);
+    (void)takeover_file_read(wal_fs_posix(), arena_printf(site->arena, "%s/member/snap", config->data_dir), 0,
+                             &site->found.earlier);
     peer_urls_add_members(&urls, old->members, old->member_count);
     for (size_t i = 0; i < config->initial_member_count; i++) {
         for (size_t k = 0; k < config->initial_members[i].peer_urls.count; k++) {

@@ -250,7 +250,7 @@ const char *takeover_run(struct site *site, struct takeover *t)
         .boot = site->boot,
         .term = takeover_term(&site->found, site->command_ms),
         .history = t->requires_majority ? random_entropy() | UINT64_C(1) << 63 : 0,
-        .replaced = site->found.history,
+        .replaced = takeover_replaced(&site->found),
         .check_members = t->requires_majority ? check_members : NULL,
         .arg = &(struct member_check){site, t},
         .completes_members = site->found.members_from_flags && t->requires_majority};
