@@ -91,6 +91,7 @@ struct core {
     struct core_repair repair;
     struct wal_repair wal_repair;
     struct restart *restart; /* NULL unless the database is known to be corrupt */
+    bool cannot_rebuild;     /* with `restart`: repairs are off, or no source is available */
     struct priority priority;
     struct events_state events;
     struct lease_clock clock;

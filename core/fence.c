@@ -4,7 +4,6 @@
 #include "base/canary.h"
 #include "base/pb/pb.h"
 #include "core/core_impl.h"
-#include "core/restart.h"
 #include <inttypes.h>
 
 #define FILE_RETRY_MS 5000
@@ -151,8 +150,7 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
     out->keys = kv_stats(core->kv).keys;
     out->has_leader = core->leader != RAFT_NONE;
     out->standing->cluster_id = core->config.cluster_id;
-    out->standing->corrupt =
-        core_restart_decision(core) == RESTART_WAIT_SOURCE || core_restart_decision(core) == RESTART_DISABLED;
+    out->standing->corrupt = core->restart != NULL && core->cannot_rebuild;
     out->standing->has_quorum = has_quorum(core);
     out->has_leader &= raft_status(core->raft).voter || has_quorum(core); /* only a voter times out on its leader */
     out->standing->declines = core->fence.declines;

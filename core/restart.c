@@ -205,6 +205,7 @@ static void decide(struct core *core)
     struct restart *restart = core->restart;
     restart->facts = gather_facts(core);
     restart->decision = restart_decide(&restart->facts);
+    core->cannot_rebuild = restart->decision == RESTART_WAIT_SOURCE || restart->decision == RESTART_DISABLED;
     end_round(core);
     if (restart->decision == RESTART_NOW && restart->claiming) {
         CHECK(repair_enabled(core) && !restart->requested);
@@ -251,6 +252,7 @@ void core_database_corrupt(struct core *core, const char *reason, struct restart
                            void *arg)
 {
     if (core->restart == NULL && !core->stopping) {
+        core->cannot_rebuild = !repair_enabled(core);
         core->restart = mem_zalloc(sizeof *core->restart);
         *core->restart = (struct restart){.reason = mem_strdup(reason),
                                           .resources = resources,
