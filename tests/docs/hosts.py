@@ -41,7 +41,7 @@ supervise() {{
     done
     while [ -e $run/wanted ] && [ ! -e {top}/closed ]; do
         mkdir -p -m 700 /var/lib/kedge
-        kedge &
+        NOTIFY_SOCKET=$run/nobody kedge & # the log shows when it sends READY=1
         echo $! | tee $run/pid >>{top}/servers
         wait $! && break
         sleep 0.3
@@ -63,7 +63,7 @@ stop() {{
 }}
 case "$*" in
 "enable --now --no-block kedge") start ;;
-"start kedge") start && until grep -qs "ready to serve client requests" $run/log; do sleep 0.1; done ;;
+"start kedge") start && until grep -qs "notifying init daemon" $run/log; do sleep 0.1; done ;;
 "stop kedge") stop TERM ;;
 "kill --signal=KILL kedge") stop KILL ;;
 *) echo "systemctl: not supported: $*" >&2 && exit 1 ;;
