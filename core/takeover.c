@@ -6,9 +6,6 @@
 
 #define MAX_AGE_MS (INT64_MAX >> 2)
 
-#define each_peer(peer, f)                                                                                             \
-    for (const struct takeover_party *peer = (f)->peers; peer < (f)->peers + (f)->peer_count; peer++)
-
 static const Kedgepb__Standing *standing(const struct takeover_party *party)
 {
     return party->said->standing;
@@ -170,8 +167,7 @@ static enum takeover_objection peer_objection(const struct takeover_facts *f, co
 static struct takeover_verdict consider(const struct takeover_facts *f, const struct takeover_party *restore)
 {
     struct takeover_verdict verdict = own_objection(f, restore);
-    each_peer(peer, f)
-    {
+    for (const struct takeover_party *peer = f->peers; peer < f->peers + f->peer_count; peer++) {
         const enum takeover_objection objection = peer_objection(f, peer, restore);
         if (verdict.outcome != TAKEOVER_DECLINE && objection != OBJECTION_NONE) {
             verdict = object(restore, objection, peer->said->name);
@@ -186,8 +182,7 @@ static struct takeover_verdict consider(const struct takeover_facts *f, const st
 static struct takeover_verdict best_offer(const struct takeover_facts *f)
 {
     struct takeover_verdict best = {0};
-    each_peer(peer, f)
-    {
+    for (const struct takeover_party *peer = f->peers; peer < f->peers + f->peer_count; peer++) {
         if (!same_history(peer, &f->own) &&
             takeover_place(peer->said, f->own.said) == KEDGEPB__STANDING__PLACE__EXPECTED) {
             const struct takeover_verdict verdict = consider(f, peer);
@@ -221,8 +216,7 @@ static struct takeover_verdict reason_to_stop(const struct takeover_facts *f)
 {
     struct takeover_verdict verdict = {0};
     const bool pending = standing(&f->own)->pending;
-    each_peer(peer, f)
-    {
+    for (const struct takeover_party *peer = f->peers; peer < f->peers + f->peer_count; peer++) {
         /* Law 12: a member that the operator has removed since the restore has no claim. */
         const bool was_removed = f->alone && f->with_others && !pending && !lists(&f->own, peer);
         if (same_history(peer, &f->own) || standing(peer)->empty || !is_related(peer, &f->own) || was_removed) {

@@ -268,7 +268,7 @@ static bool advises_start(void)
 /* --- every kind --------------------------------------------------------------------------------------------------- */
 
 /* Each of these causes the finding and returns "severity/members sentence", or NULL if the kind is not its own. */
-static const char *cause_connectivity(enum finding_kind kind)
+static const char *cause_histories(enum finding_kind kind)
 {
     switch (kind) {
     case FINDING_HISTORY_CONFLICT:
@@ -283,6 +283,14 @@ static const char *cause_connectivity(enum finding_kind kind)
         lose(C, CAUSE(NOT_LISTENING));
         m[A].vitals.links[1]->restored = true;
         return "warning/c The restore on c will not take effect, because the cluster has moved on.";
+    default:
+        return NULL;
+    }
+}
+
+static const char *cause_connectivity(enum finding_kind kind)
+{
+    switch (kind) {
     case FINDING_NO_LEADER:
         lose(B, CAUSE(NOT_LISTENING));
         lose(C, CAUSE(NOT_LISTENING));
@@ -482,8 +490,8 @@ static const char *cause_others(enum finding_kind kind)
 
 static void test_every_kind_is_produced_alone(void **state)
 {
-    static const char *(*const causes[])(enum finding_kind) = {cause_connectivity, cause_storage, cause_backups,
-                                                               cause_others};
+    static const char *(*const causes[])(enum finding_kind) = {cause_histories, cause_connectivity, cause_storage,
+                                                               cause_backups, cause_others};
     (void)state;
     for (enum finding_kind kind = 0; kind < FINDING_KIND_COUNT; kind++) {
         const char *want = NULL;
