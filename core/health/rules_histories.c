@@ -65,23 +65,45 @@ static void check_waiting_restore(struct report *report)
     }
 }
 
-static bool was_restored(const struct cluster_view *view, const struct member_view *member)
+static const Kedgepb__Link *restored_link(const struct cluster_view *view, const struct member_view *member)
 {
     view_each(peer, view)
     {
         const Kedgepb__Link *link = view_link(peer, member);
         if (link != NULL && link->restored && view->leader != 0) {
-            return true;
+            return link;
         }
     }
-    return false;
+    return NULL;
+}
+
+static bool was_restored(const struct cluster_view *view, const struct member_view *member)
+{
+    return restored_link(view, member) != NULL;
+}
+
+static bool has_restored_writes(const struct cluster_view *view, const struct member_view *member)
+{
+    const Kedgepb__Link *link = restored_link(view, member);
+    return link != NULL && link->restored_writes;
 }
 
 static void check_overtaken_restore(struct report *report)
 {
     const struct cluster_view *view = report->view;
-    const struct member_set members = view_select(view, was_restored);
-    if (members.count > 0) {
+    const struct member_set members = view_select(view, was_restored), writers = view_select(view, has_restored_writes);
+    if (writers.count > 0) {
+        mark_explained(writers);
+        report_finding(
+            report, FINDING_HISTORY_CONFLICT, writers,
+            view_printf(view, "The cluster serves without the writes that %s accepted after a restore or recovery.",
+                        view_names(view, writers)),
+            view_printf(view,
+                        "stop your clients, and choose a side. To keep those writes and lose any that only the others "
+                        "have, stop all members, and run the command in that member's log. To lose those writes, run "
+                        "`kedgectl member replace %s`, and start it",
+                        shell_quote(view->arena, writers.members[0]->name)));
+    } else if (members.count > 0) {
         mark_explained(members);
         report_finding(
             report, FINDING_RESTORE_OVERTAKEN, members,
@@ -89,7 +111,7 @@ static void check_overtaken_restore(struct report *report)
                         view_names(view, members)),
             view_printf(view,
                         "to keep the cluster's data, run `kedgectl member replace %s`, and start that member; to keep "
-                        "the restored data and any writes to it, stop all members, and run the command in its log",
+                        "the restored data, stop all members, and run the command in its log",
                         shell_quote(view->arena, members.members[0]->name)));
     }
 }

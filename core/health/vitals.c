@@ -87,7 +87,7 @@ void vitals_peer_stopping(struct vitals *v, uint64_t id)
     vitals_add_event(v, "%s announced a clean stop", name_of(v, id));
 }
 
-void vitals_peer_restored(struct vitals *v, uint64_t from, uint64_t address)
+void vitals_peer_restored(struct vitals *v, uint64_t from, uint64_t address, bool has_writes)
 {
     size_t count;
     const struct kv_member *members = kv_members(core_kv(v->core), &count);
@@ -95,6 +95,7 @@ void vitals_peer_restored(struct vitals *v, uint64_t from, uint64_t address)
         if (m->id != from && m->client_url_count > 0 &&
             takeover_address((const char *const *)m->peer_urls, m->peer_url_count) == address) {
             v->restored_id = m->id;
+            v->restored_writes = has_writes;
         }
     }
 }
@@ -306,6 +307,7 @@ static void report_links(const struct vitals *v, struct arena *arena, Kedgepb__V
             link->for_ms = since_ms == 0 ? 0 : core_now_ms(v->core) - since_ms;
             link->restarting = is_restarting(v, link->to);
             link->restored = !link->reached && link->to == v->restored_id;
+            link->restored_writes = link->restored && v->restored_writes;
         }
     }
 }

@@ -62,6 +62,7 @@ struct vitals {
         uint64_t id, at_ms;
     } stops[VITALS_STOPS]; /* the peers that announced a clean stop */
     uint64_t restored_id;  /* see vitals_peer_restored */
+    bool restored_writes;
     struct vitals_prefix {
         uint8_t name[200];
         size_t len;
@@ -80,7 +81,7 @@ void vitals_second(struct vitals *vitals);
 void vitals_peer_stopping(struct vitals *vitals, uint64_t id);
 /* The member `from` starts on restored data, at this address (core/takeover.h). If the cluster has another member there,
  * that member's link is `restored` until it connects. */
-void vitals_peer_restored(struct vitals *vitals, uint64_t from, uint64_t address);
+void vitals_peer_restored(struct vitals *vitals, uint64_t from, uint64_t address, bool has_writes);
 /* Records an event of the host. */
 void vitals_add_event(struct vitals *vitals, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -69,7 +69,8 @@ void start_survey(struct start *start)
                                  .cluster_id = any_cluster ? 0 : files->self.cluster_id,
                                  .history = files->history,
                                  .empty = empty,
-                                 .restored_address = restored ? files->takeover.address : 0};
+                                 .restored_address = restored ? files->takeover.address : 0,
+                                 .restored_writes = restored && files->takeover.write_ms != files->takeover.command_ms};
     start_collect_urls(start);
     struct replies replies;
     facts->survey = survey_as(start, &asker, &replies);

@@ -29,6 +29,7 @@ struct survey_asker {
     bool empty;                /* it has no data */
     uint64_t joins;            /* the history of a restore that it has decided to join */
     uint64_t restored_address; /* its takeover_address, if it is the only member of a restore so far */
+    bool restored_writes;      /* it has accepted writes since that restore */
 };
 
 enum survey_peer_kind {

@@ -99,9 +99,10 @@ static void ask_once(const struct config *config, struct arena *arena, const str
                      log_str("error", reply->failure));
         }
         if (reply->failure == NULL) {
-            const char *lines =
-                arena_printf(arena, "%s" REPAIR_RESTORED_HEADER ": %" PRIx64 "\r\n",
-                             headers(arena, reply->cluster_id, asker->member_id, 0), asker->restored_address);
+            const char *lines = arena_printf(
+                arena, "%s" REPAIR_RESTORED_HEADER ": %" PRIx64 "\r\n" REPAIR_RESTORED_WRITES_HEADER ": %d\r\n",
+                headers(arena, reply->cluster_id, asker->member_id, 0), asker->restored_address,
+                asker->restored_writes);
             questions[asked++] = (struct question){.url = reply->url, .path = REPAIR_STATUS_PATH, .headers = lines};
         }
     }

@@ -6,8 +6,9 @@
 #define REPAIR_SNAPSHOT_PATH "/kedge/repair/snapshot"
 #define REPAIR_REPLACE_PATH "/kedge/repair/replace"
 
-/* A header of the status request: survey_asker.restored_address. */
+/* Headers of the status request: survey_asker.restored_address and restored_writes. */
 #define REPAIR_RESTORED_HEADER "x-kedge-restored"
+#define REPAIR_RESTORED_WRITES_HEADER "x-kedge-restored-writes"
 
 /* Response headers of the status request. Numbers are hexadecimal. */
 #define REPAIR_MEMBER_HEADER "X-Kedge-Member"

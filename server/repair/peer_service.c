@@ -53,7 +53,8 @@ static void status(struct peer_service *self, struct http1_request *request, uin
     const struct core_repair_status own = core_repair_status(self->member->core, from);
     struct vitals *vitals = self->member->engine.peers->vitals;
     if (vitals != NULL && id_header(request, REPAIR_RESTORED_HEADER) != 0) {
-        vitals_peer_restored(vitals, from, id_header(request, REPAIR_RESTORED_HEADER));
+        vitals_peer_restored(vitals, from, id_header(request, REPAIR_RESTORED_HEADER),
+                             id_header(request, REPAIR_RESTORED_WRITES_HEADER) != 0);
     }
     set_number(request, REPAIR_MEMBER_HEADER, own.member_id);
     set_number(request, REPAIR_APPLIED_HEADER, own.applied);

@@ -124,6 +124,8 @@ def test_an_abandoned_restore_stays_overtaken(cluster, m1, m2, m3):
     m1.begin()
     advice = last_advice(m1, "the restore will not take effect")
     cluster.start(m2, m3)
+    m1.begin()
+    wait_for("the finding", lambda: "The restore on m1 will not take effect" in cluster.ctl("status", at=m2).out, pause=0.2)
     check_equal("the keys", cluster.keys(m3), ["a", "b", "c"])
     cluster.kill()
     result = run(KEDGEUTL, *shlex.split(re.search(r"`kedgeutl (restore --require-majority .*?)`", advice)[1]))
@@ -142,7 +144,8 @@ def test_a_member_that_was_only_cut_off_stops_and_both_sides_keep_their_writes(c
     send(signal.SIGCONT, m1)
     check("member replace m1" in last_advice(m1, "the restore will not take effect"), m1.output(1))
     check(all("restarting the member" not in host.output(2000) for host in (m2, m3)), "the quorum was disturbed")
-    wait_for("the finding", lambda: "The restore on m1 will not take effect" in cluster.ctl("status").out, pause=0.2)
+    finding = r"(?s)without the writes that m1 accepted.*Severity: critical"
+    wait_for("the finding", lambda: re.search(finding, cluster.ctl("status").out), pause=0.2)
     replace(cluster, m1, at=m2)
     check_equal("the keys", cluster.keys(m1), ["a", "b", "c"])
     aside = max(Path(m1.data, "damaged").glob("*Z"))
