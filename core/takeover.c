@@ -108,11 +108,13 @@ static struct takeover_verdict object(const struct takeover_party *restore, enum
     return (struct takeover_verdict){outcome, restore, objection, subject};
 }
 
-/* The name of one of this member's voters that the restore lacks, or NULL. */
+/* The name of one of this member's voters that the restore lacks, or NULL. The command leaves out a voter that has
+ * never started. The majorities of two sets that differ by one member still intersect. */
 static const char *missing_voter(const Kedgepb__History *own, const Kedgepb__History *restore)
 {
     for (size_t i = 0; i < own->n_members; i++) {
-        bool found = own->standing->places[i] != KEDGEPB__STANDING__PLACE__VOTER;
+        bool found = own->standing->places[i] != KEDGEPB__STANDING__PLACE__VOTER ||
+                     own->standing->addresses[i] == own->standing->unstarted;
         for (size_t k = 0; k < restore->n_members && k < restore->standing->n_addresses; k++) {
             found |= strcmp(own->members[i], restore->members[k]) == 0 ||
                      own->standing->addresses[i] == restore->standing->addresses[k];

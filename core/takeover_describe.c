@@ -106,6 +106,9 @@ Kedgepb__History *takeover_describe_members(const struct kv_member *members, siz
     }
     for (size_t i = 0; i < count; i++) {
         out->voters += !members[i].learner;
+        if (i < out->n_members && !members[i].learner && members[i].name[0] == '\0') {
+            standing->unstarted = standing->addresses[i];
+        }
     }
     return out;
 }

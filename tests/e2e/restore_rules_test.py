@@ -275,6 +275,17 @@ def test_a_restore_follows_hosts_to_new_addresses(cluster, m1, *_):
     start_in_order(cluster, m1, ["a"])
 
 
+def test_a_voter_that_never_started_does_not_block_a_restore(cluster, m1, *_):
+    url = f"--peer-urls=https://127.0.0.1:{free_port()}"
+    wait_for("the new member", lambda: cluster.ctl("member", "add", "m4", url).status == 0, pause=0.5)
+    for host in cluster.hosts:
+        cluster.keys(host)
+    for host in cluster.hosts:
+        host.stop()
+    check("Left out" in done(m1, "restore", MAJORITY, cluster.snapshot), "m4 is expected")
+    start_in_order(cluster, m1, ["a"])
+
+
 def list_only_itself(host):
     host.config.write_text(re.sub(r'(?m)^(initial-cluster: "m1=[^,]*),.*', r'\1"', host.config.read_text()))
 
