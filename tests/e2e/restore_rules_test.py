@@ -314,6 +314,24 @@ def test_a_majority_of_too_few_members_is_refused(cluster, m1, *_):
     refused(m1, "could serve as a second cluster", "restore", MAJORITY, cluster.snapshot)  # the data is outdated
 
 
+def test_members_that_only_the_archive_lists_are_not_left_out(cluster, m1, m2, m3):
+    for host in (m3, m2):
+        wait_for("the removal", lambda host=host: cluster.ctl("member", "remove", host.name, at=m1).status == 0, pause=0.5)
+        host.kill()
+        shutil.rmtree(host.data)
+    cluster.back_up()
+    check_equal("snapshot save", cluster.ctl("snapshot", "save", cluster.snapshot, at=m1).status, 0)
+    cluster.said("member", "add", "m2", f"--peer-urls=https://127.0.0.1:{m2.peer_port}", at=m1)
+    m2.config.write_text(re.sub(r',m3=[^"]*', "", m2.config.read_text()) + "initial-cluster-state: existing\n")
+    cluster.start(m2)
+    cluster.wait_archived(cluster.said("put", "c", "x", at=m1)["header"]["revision"])
+    cluster.kill()
+    shutil.rmtree(m1.data)
+    list_only_itself(m1)
+    refused(m1, "could serve as a second cluster", "restore", MAJORITY, cluster.snapshot)
+    check("once 2 of the 2 members run" in done(m1, "restore", MAJORITY, f"--identity={cluster.key}"), "m1 would serve alone")
+
+
 def test_a_drill_is_not_told_to_stop_production(cluster, m1, m2, _):
     m1.stop()
     m1.config.write_text(m1.config.read_text().replace(f":{m1.peer_port}", f":{free_port()}"))

@@ -126,6 +126,12 @@ static const char *check_members(const void *arg, const struct snapshot_restore_
     }
     const char *missing =
         takeover_other_majority(&site->found, chosen, count, check->takeover->later_peer_urls, site->arena);
+    /* A cluster that grew from one member has no other member that could object. */
+    if (missing == NULL && count == 1 && site->found.members_from_flags && check->takeover->has_later_archive) {
+        return "cannot tell whether members were added after the restored state, because this host has no data. They "
+               "could serve as a second cluster, so nothing was changed. List all members in initial-cluster. If this "
+               "is the only member, omit --require-majority";
+    }
     return missing == NULL ? NULL
                            : arena_printf(site->arena,
                                           "the restore would leave out %s, which initial-cluster or a later backup "
@@ -159,6 +165,7 @@ void takeover_note_backups(const struct site *site, struct takeover *t, const st
             newest->revision > t->later_revision) {
             t->later_revision = newest->revision;
             t->later_peer_urls = arena_printf(site->arena, "%s", newest->peer_urls);
+            t->has_later_archive = catalog->lineages[i].end.index > newest->index && revision > t->revision;
         }
         t->highest_revision = revision > t->highest_revision ? revision : t->highest_revision;
     }
@@ -349,7 +356,8 @@ void takeover_print_next_steps(const struct site *site, const struct takeover *t
                t->left_out);
     }
     if (site->found.members_from_flags && t->result.member_count == site->found.member_count) {
-        printf("The members are those of initial-cluster, because the old data does not list them. Add any later "
-               "member again.\n");
+        printf("The members are those of initial-cluster, because the old data does not list them. If that list is "
+               "incomplete, correct it and repeat this command. Otherwise, the missing members can serve as a second "
+               "cluster.\n");
     }
 }

@@ -17,6 +17,7 @@ struct takeover {
     int64_t highest_revision;
     int64_t later_revision;      /* of the newest backup that lists this member, if that is newer than its data */
     const char *later_peer_urls; /* of that backup; NULL = there is none */
+    bool has_later_archive;      /* the WAL archive continues past that backup and past the source */
 
     struct snapshot_restore_result result;
     bool corrupt;        /* the error is the source's */
