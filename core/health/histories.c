@@ -229,6 +229,17 @@ static const char *add_again(const struct choice *choice, const Kedgepb__History
 /* An empty member whose flags name no peer would bootstrap a cluster of its own. */
 #define WITH_PEERS " with every member in --initial-cluster"
 
+/* `member replace` refuses while another voter is unhealthy. */
+static const char *force_flag(const struct choice *choice, size_t replaced)
+{
+    for (size_t i = replaced + 1; i < choice->foreign_count; i++) {
+        if (takeover_place(choice->kept->members[0], choice->others[i]) == KEDGEPB__STANDING__PLACE__VOTER) {
+            return " --force";
+        }
+    }
+    return "";
+}
+
 static const char *steps_with_quorum(const struct choice *choice)
 {
     struct arena *arena = choice->arena;
@@ -246,9 +257,9 @@ static const char *steps_with_quorum(const struct choice *choice)
             is_expected ? arena_printf(arena, "stop %s, move its data directory aside, and start it" WITH_PEERS, name)
             : lists(choice->kept, choice->others[i]->name)
                 ? arena_printf(arena,
-                               "%srun `%s member replace %s`, and restart %s if it is not running, so that it "
+                               "%srun `%s member replace %s%s`, and restart %s if it is not running, so that it "
                                "moves its data to damaged/ and joins",
-                               stop, kedgectl(choice), name, name)
+                               stop, kedgectl(choice), name, force_flag(choice, i), name)
                 : arena_printf(arena, "stop %s, %s", name, add_again(choice, choice->others[i]));
         text = arena_printf(arena, "%s%s%s", text, i == 0 ? "" : "; ", step);
     }
