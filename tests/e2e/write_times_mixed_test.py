@@ -21,6 +21,8 @@ def test_a_member_that_missed_writes_of_etcd_refuses_their_time(site):
     own_id = said(kedge, "endpoint", "status").split(", ")[1]
     wait_for("kedge as the leader, which a backup needs",
              lambda: kedgectl("move-leader", own_id, endpoints=cluster.endpoints).status == 0)
+    said(kedge, "put", "/leased", "x", "--lease", said(kedge, "lease", "grant", "3").split()[1])
+    wait_for("etcd to apply a revocation that is marked as an expiry", lambda: said(etcd, "get", "/leased") == "", pause=0.2)
     wait_for("the first backup", lambda: site.files(".json"))
     kedge.stop()
     said(etcd, "put", "/c/a", "new")
