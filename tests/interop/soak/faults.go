@@ -26,6 +26,8 @@ var (
 	joining = &cause{append([]string{"member-not-started", "not-joined"}, absent...), []string{"exit status 1"}}
 	removed = &cause{absent, []string{"exit status 0"}}
 	cutOff  = &cause{findings: []string{"network-partition", "member-without-leader", "no-leader"}}
+	// A member runs on its old data until it reaches the restored one.
+	restoring = &cause{findings: []string{"restore-waiting", "restore-overtaken", "history-conflict"}}
 	// A stop that waits for the disk ends with SIGKILL.
 	slow = &cause{[]string{"slow-disk", "slow-writes"}, []string{"signal: killed"}}
 	// A member cannot start on a full disk.

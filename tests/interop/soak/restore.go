@@ -34,7 +34,8 @@ func numberIn(text string, pattern *regexp.Regexp) int64 {
 func (s *site) restore(r *round) error {
 	members, past := s.members(), s.clients.history
 	first := members[slices.IndexFunc(members, func(h *host) bool { return h != r.victim })]
-	arguments := []string{"restore", "--config-file=" + first.Config, "--identity=prod/backup-key.txt", "--lineage=" + s.lineage}
+	arguments := []string{"restore", "--require-majority", "--config-file=" + first.Config, "--identity=prod/backup-key.txt",
+		"--lineage=" + s.lineage}
 	// The point lies before the round, whose fault may keep later writes out of the archive.
 	point := r.started.Add(-calmTime / 2).Truncate(time.Second)
 	before, after := past.Around(past.Now() - int64(time.Since(point)))
@@ -63,12 +64,26 @@ func (s *site) restore(r *round) error {
 	case dropped > 0 && !r.toTime && !strings.Contains(out, "leaves out the later writes") && !r.affects(first):
 		s.failures.add("%s: the restore drops %d acknowledged writes without a warning: %s", r, dropped, out)
 	}
-	first.start()
-	if err := s.until("the restored member", patience, func() error { return first.WaitReady(s.ctx, time.Second) }); err != nil {
-		return err
-	}
-	if err := s.joinRestored(r, members); err != nil {
-		return err
+	for attempt := 1; ; attempt++ {
+		overtaken, err := s.startRestored(r, first, members)
+		if err != nil {
+			return err
+		}
+		if !overtaken {
+			break
+		}
+		if attempt > 1 || len(r.faults) == 0 {
+			return errors.New("the restore was overtaken without a fault")
+		}
+		say("the other members have elected a leader, so the restore is repeated")
+		r.faulty.Wait()
+		for _, h := range members {
+			h.stop()
+		}
+		if out, err = s.insist("kedgeutl", arguments...); err != nil {
+			return err
+		}
+		revision, bumped = numberIn(out, restoredRevision), numberIn(out, continuedRevision)
 	}
 	rows, err := s.readAll(first, bumped)
 	if err != nil {
@@ -77,22 +92,33 @@ func (s *site) restore(r *round) error {
 	return errors.Join(past.CheckRestored(revision, rows), s.clients.start(bumped, rows))
 }
 
-// joinRestored starts the members until the cluster is healthy. One that cannot reach the restored quorum stops, and the runbook
-// says to start it again.
-func (s *site) joinRestored(r *round, members []*host) error {
+// startRestored starts the members in the runbook's order, and waits until the cluster is healthy or has overtaken the restore.
+func (s *site) startRestored(r *round, first *host, members []*host) (overtaken bool, err error) {
 	for _, h := range members {
 		r.blame(h, joining)
-		if slices.Contains(r.faults, crash) || slices.Contains(r.faults, partition) {
-			r.blame(h, removed)
-		}
+		r.blame(h, restoring)
 	}
-	return s.until("the members to join the restored one", patience, func() error {
+	first.start()
+	err = s.until("the restored member", patience, func() error {
+		if out, _ := s.ctl("status"); !strings.Contains(out, "was restored to revision") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	if err != nil {
+		return false, err
+	}
+	err = s.until("the members to join the restored one", patience, func() error {
 		for _, h := range members {
 			h.start()
 		}
-		_, err := s.ctl("status", "--wait", "--wait-timeout=30s")
+		out, err := s.ctl("status", "--wait", "--wait-timeout=30s")
+		if overtaken = strings.Contains(out, "will not take effect"); overtaken {
+			return nil
+		}
 		return err
 	})
+	return overtaken, err
 }
 
 func (s *site) readAll(h *host, revision int64) (rows []history.Row, err error) {

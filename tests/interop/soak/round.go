@@ -29,6 +29,8 @@ type round struct {
 	spared  *host
 	victim  *host // the only member that may lose its data
 
+	faulty sync.WaitGroup // the faults that have not ended
+
 	mu     sync.Mutex
 	causes map[*host][]*cause
 }
@@ -116,7 +118,6 @@ func (s *site) play(r *round) error {
 	}
 	say("%s; %s leads %d members", r, r.members[0], len(r.members))
 	s.round.Store(r)
-	var parts sync.WaitGroup
 	results := make([]error, 1+len(r.faults))
 	// The operation starts at 8 s, so a fault starts shortly before it or during its first steps.
 	for i, f := range r.faults {
@@ -127,13 +128,13 @@ func (s *site) play(r *round) error {
 		if f == lostDisk {
 			length /= 2
 		}
-		parts.Go(func() { results[i] = s.suffer(r, f, random, delay, length) })
+		r.faulty.Go(func() { results[i] = s.suffer(r, f, random, delay, length) })
 	}
 	if r.operation != nil && s.sleep(8*time.Second) {
 		say("%s starts", r.operation.name)
 		results[len(r.faults)] = r.operation.run(s, r)
 	}
-	parts.Wait()
+	r.faulty.Wait()
 	if err := errors.Join(results...); err != nil {
 		return err
 	}
