@@ -108,18 +108,25 @@ static struct takeover_verdict object(const struct takeover_party *restore, enum
     return (struct takeover_verdict){outcome, restore, objection, subject};
 }
 
-/* The name of one of this member's voters that the restore lacks, or NULL. The command leaves out a voter that has
- * never started. The majorities of two sets that differ by one member still intersect. */
+static bool has_member(const Kedgepb__History *restore, const char *name, uint64_t address)
+{
+    for (size_t i = 0; i < restore->n_members && i < restore->standing->n_addresses; i++) {
+        if (strcmp(name, restore->members[i]) == 0 || address == restore->standing->addresses[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The name of one of this member's voters that the restore lacks, or NULL. The command leaves out a voter that has never
+ * started. If that is the only difference between the two sets, their majorities still intersect. */
 static const char *missing_voter(const Kedgepb__History *own, const Kedgepb__History *restore)
 {
     for (size_t i = 0; i < own->n_members; i++) {
-        bool found = own->standing->places[i] != KEDGEPB__STANDING__PLACE__VOTER ||
-                     own->standing->addresses[i] == own->standing->unstarted;
-        for (size_t k = 0; k < restore->n_members && k < restore->standing->n_addresses; k++) {
-            found |= strcmp(own->members[i], restore->members[k]) == 0 ||
-                     own->standing->addresses[i] == restore->standing->addresses[k];
-        }
-        if (!found) {
+        const uint64_t address = own->standing->addresses[i];
+        const bool is_exempt = address == own->standing->unstarted && restore->voters + 1 == own->voters;
+        if (own->standing->places[i] == KEDGEPB__STANDING__PLACE__VOTER && !is_exempt &&
+            !has_member(restore, own->members[i], address)) {
             return own->members[i];
         }
     }

@@ -107,6 +107,8 @@ static void test_a_majority_needs_the_same_voters_and_a_higher_revision(void **s
     bumped->revision = 9;
     assert_int_equal(decide(false, grown, restored(0), NULL).objection, OBJECTION_OTHER_VOTERS);
     assert_string_equal(decide(false, grown, restored(0), NULL).subject, "m3");
+    grown->standing->unstarted = grown->standing->addresses[2]; /* it has replaced a voter that the restore lists */
+    assert_int_equal(decide(false, grown, restored(0), NULL).objection, OBJECTION_OTHER_VOTERS);
     assert_int_equal(decide(false, bumped, restored(0), NULL).objection, OBJECTION_LOWER_REVISION);
 }
 
