@@ -93,6 +93,9 @@ static bool gives_way(const struct takeover_party *pending, const struct takeove
         return compare_ages(pending, other) == OBJECTION_NONE ||
                (same_source && has_moved_on(other, pending) != OBJECTION_NONE);
     }
+    if (own->has_quorum == theirs->has_quorum && pending->said->revision != other->said->revision) {
+        return same_source && pending->said->revision < other->said->revision; /* clients may have seen any between */
+    }
     return same_source &&
            (!running || (own->has_quorum == theirs->has_quorum && other->said->member_id < pending->said->member_id));
 }

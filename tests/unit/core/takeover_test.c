@@ -154,7 +154,11 @@ static void test_of_two_pending_restores_one_gives_way_only_for_the_same_data(vo
 {
     (void)state;
     Kedgepb__History *other = restored(0);
+    Kedgepb__History *higher = restored(1);
     other->standing->source = 7;
+    higher->revision++;
+    assert_int_equal(decide(false, higher, restored(0), NULL).outcome, TAKEOVER_DECLINE);
+    assert_int_equal(decide(true, restored(0), higher, NULL).outcome, TAKEOVER_JOIN);
     assert_int_equal(decide(true, restored(1), restored(0), NULL).outcome, TAKEOVER_JOIN);
     assert_int_equal(decide(true, restored(0), restored(1), NULL).outcome, TAKEOVER_DECLINE);
     assert_string_equal(decide(false, old(2, BEFORE_MS), restored(1), restored(0)).restore->said->name, "m0");
