@@ -55,7 +55,7 @@ static struct kv_lineage lineage_to_publish(const struct core *core)
     } else if (lineage.origin != KV_LINEAGE_RESTORE) {
         lineage = (struct kv_lineage){.origin = KV_LINEAGE_UPGRADE, .parent = core->config.cluster_id};
     }
-    lineage.id = lineage.history != 0 ? lineage.history : new_lineage_id(core); /* a restore may have chosen it */
+    lineage.id = lineage.history != 0 ? core_history(core) : new_lineage_id(core); /* a restore may have chosen it */
     lineage.start_s = core->wall_ms / 1000;
     return lineage;
 }

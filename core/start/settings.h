@@ -22,7 +22,7 @@ struct start_settings {
     bool must_not_found;    /* --bootstrap-file is set, and the file does not exist */
     bool discovers;         /* --discovery-srv: start_host.find_peers may know more peers */
     bool force_new_cluster; /* takes effect at one start only */
-    uint64_t lineage_id;    /* random and not 0: the history that a forced cluster starts */
+    uint64_t lineage_id;    /* random and not 0: the history that a forced or restored cluster starts */
     enum self_heal self_heal;
 
     struct repair_log log;

@@ -273,7 +273,9 @@ static struct survey view_of(const struct combining *c, uint64_t history)
         view.replaces_voter |= is_of(reply, history) && reply->status.replaces_voter;
     }
     view.quorum = quorum_answered(&view);
-    if (self != NULL && self->id != c->asker->member_id && !view.started && has_own_urls(c, self)) {
+    /* A waiting restore keeps its member IDs when it restarts under a new history ID. */
+    const bool joins_again = view.foreign && c->asker->joins == history;
+    if (self != NULL && (self->id != c->asker->member_id || joins_again) && !view.started && has_own_urls(c, self)) {
         view.expected = takeover_place_of(self, restored) == KEDGEPB__STANDING__PLACE__EXPECTED;
         view.awaited = self->learner && !view.expected;
     }

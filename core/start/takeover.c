@@ -6,6 +6,9 @@
 #include "core/start/start_impl.h"
 #include "kv/cluster/learners.h"
 
+/* The part of a history ID that names the restore, and that renew_history keeps. */
+#define RESTORE_BITS UINT64_C(0xffffffff00000000)
+
 /* --- a restore of 0.2.0 ------------------------------------------------------------------------------------------- */
 
 struct dating {
@@ -153,6 +156,19 @@ int start_inspect_takeover(struct start *start)
     return error;
 }
 
+/* This directory may be an old copy of a restore that has served since. Under the same history ID, Raft would mix the two
+ * logs. Members that have joined so far hold no entries, and join again. */
+static int renew_history(struct start *start)
+{
+    struct start_files *files = &start->facts.files;
+    if (files->takeover.write_ms != files->takeover.command_ms || start->contents.last_term != 1 ||
+        !takeover_awaits_majority(&files->takeover, start->kv)) {
+        return 0;
+    }
+    files->history = (files->history & RESTORE_BITS) | (start->settings.lineage_id & ~RESTORE_BITS);
+    return history_file_write(start->settings.wal.fs, start->settings.wal.dir, files->history);
+}
+
 /* Opening the WAL modifies its last segment, so an estimate from that segment's time holds only once. On a full disk,
  * the next start estimates a later time, which is safe. */
 int start_record_takeover(struct start *start)
@@ -168,7 +184,7 @@ int start_record_takeover(struct start *start)
     if (error == 0 && start->undated.command_ms != 0) {
         error = takeover_file_write(start->settings.wal.fs, start->settings.snap_dir, &start->undated);
     }
-    return error == ERR_DISK_FULL ? 0 : error;
+    return error == 0 || error == ERR_DISK_FULL ? renew_history(start) : error;
 }
 
 /* --- the survey --------------------------------------------------------------------------------------------------- */
@@ -252,7 +268,7 @@ const struct survey_reply *start_judge_takeover(struct start *start, const struc
             peers[i].said->id == facts->takeover.restore->said->id && peers[i].said->standing->pending;
     }
     /* Only an old copy can still be pending if this host has belonged to its history. */
-    facts->place_is_free &= facts->files.replaced != facts->takeover.restore->said->id;
+    facts->place_is_free &= ((facts->files.replaced ^ facts->takeover.restore->said->id) & RESTORE_BITS) != 0;
     return sources[facts->takeover.restore - peers];
 }
 

@@ -11,6 +11,7 @@ import shutil
 import signal
 import socket
 import sys
+from http.client import HTTPException
 from pathlib import Path
 
 import tally
@@ -38,7 +39,7 @@ def listen(host):
     def responds():
         try:
             return host.get("/metrics", 1)
-        except OSError:
+        except (OSError, HTTPException):  # a member restarts in order to join
             return None
 
     host.begin()
@@ -105,8 +106,42 @@ def test_a_restore_waits_for_a_majority_and_its_old_copy_does_no_harm(cluster, m
     shutil.rmtree(m1.data)
     os.rename(f"{m1.data}.copy", m1.data)
     m1.begin()
-    last_advice(m1, "lost entries")
+    last_advice(m1, "the restore will not take effect")
     check_equal("the keys", cluster.keys(m3), ["a", "c"])
+
+
+def test_an_old_copy_and_an_emptied_host_start_another_history(cluster, m1, m2, m3):
+    cluster.kill()
+    done(m1, "restore", MAJORITY, cluster.snapshot)
+    listen(m1)
+    shutil.copytree(m1.data, f"{m1.data}.copy", ignore=shutil.ignore_patterns("damaged", "*.tmp"))
+    cluster.start(m2, m3)
+    cluster.put("c", at=m3)
+    cluster.kill()
+    for host in (m1, m2):
+        shutil.rmtree(host.data)
+    os.rename(f"{m1.data}.copy", m1.data)
+    listen(m1)
+    cluster.start(m2)
+    cluster.put("d", at=m2)
+    m3.begin()
+    wait_logged(m3, "m3 has writes from after the restore")
+    check_equal("the keys", cluster.keys(m2), ["a", "d"])
+
+
+def test_a_waiting_restore_restarts_after_a_member_has_joined(*_):
+    with InitCluster(5) as cluster:
+        prepare(cluster)
+        m1, m2, m3, *rest = cluster.hosts
+        cluster.kill()
+        done(m1, "restore", MAJORITY, cluster.snapshot)
+        listen(m1)
+        m2.begin()
+        wait_logged(m2, "set this member's old data aside")
+        m1.kill()
+        cluster.start(m1, m3)
+        cluster.start(*rest)
+        check_whole(cluster, ["a"])
 
 
 def test_an_abandoned_restore_stays_overtaken(cluster, m1, m2, m3):
