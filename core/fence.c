@@ -239,10 +239,12 @@ static unsigned react(struct core *core, const Kedgepb__History *own, const Kedg
     struct takeover_party *peer = arena_alloc(arena, sizeof *peer);
     *peer = (struct takeover_party){other, now_ms - DELIVERY_MS - core->config.election_ms, now_ms};
     const bool alone = fence->takeover.command_ms != 0 && own->voters == 1 && raft_status(core->raft).voter;
+    const bool may_restart = core->config.self_heal != SELF_HEAL_OFF && core->now_ms >= fence->reconsider_ms;
     *verdict = takeover_decide(&(struct takeover_facts){.own = {own, now_ms, now_ms},
                                                         .running = true,
                                                         .alone = alone && fence_caught_up(core),
                                                         .with_others = fence->takeover.with_others,
+                                                        .cannot_join = !may_restart,
                                                         .peers = peer,
                                                         .peer_count = 1});
     /* The restored member cannot tell how long this member's description took to arrive, so it needs the result. */
@@ -258,7 +260,7 @@ static unsigned react(struct core *core, const Kedgepb__History *own, const Kedg
     const bool may_leave = verdict->outcome == TAKEOVER_JOIN || verdict->outcome == TAKEOVER_UNSURE ||
                            verdict->outcome == TAKEOVER_DISMISSED ||
                            (is_added && other->standing->has_quorum && !own->has_leader);
-    if (may_leave && core->config.self_heal != SELF_HEAL_OFF && core->now_ms >= fence->reconsider_ms) {
+    if (may_leave && may_restart) {
         reaction |= CORE_CONFLICT_RESTART;
     }
     return reaction;

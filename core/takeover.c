@@ -251,7 +251,8 @@ static struct takeover_verdict reason_to_stop(const struct takeover_facts *f)
 struct takeover_verdict takeover_decide(const struct takeover_facts *f)
 {
     const struct takeover_verdict offer = best_offer(f), stop = reason_to_stop(f);
-    return offer.outcome == TAKEOVER_JOIN || stop.outcome == TAKEOVER_NONE ? offer : stop;
+    const bool joins = offer.outcome == TAKEOVER_JOIN && !(f->alone && f->cannot_join); /* it would serve meanwhile */
+    return joins || stop.outcome == TAKEOVER_NONE ? offer : stop;
 }
 
 /* --- explaining --------------------------------------------------------------------------------------------------- */

@@ -66,6 +66,7 @@ struct takeover_facts {
     bool alone;       /* it is the only voter of a restored cluster */
     bool with_others; /* as in takeover_state */
     bool overtaken;
+    bool cannot_join; /* it is running, and may not restart yet in order to join */
     const struct takeover_party *peers;
     size_t peer_count;
 };
