@@ -136,6 +136,13 @@ static const char *missing_voter(const Kedgepb__History *own, const Kedgepb__His
     return NULL;
 }
 
+/* Whether a quorum of the old voters can stay out while the restore gets its majority from hosts that were removed. */
+static bool leaves_quorum(const Kedgepb__History *own, const Kedgepb__History *restore)
+{
+    const uint32_t quorum = own->voters / 2 + 1, dispensable = (restore->voters - 1) / 2;
+    return own->voters > quorum && dispensable >= quorum;
+}
+
 static struct takeover_verdict own_objection(const struct takeover_facts *f, const struct takeover_party *restore)
 {
     const Kedgepb__History *own = f->own.said;
@@ -151,10 +158,13 @@ static struct takeover_verdict own_objection(const struct takeover_facts *f, con
         restore->said->voters == 1) {
         return object(restore, by_age, own->name);
     }
-    /* The command may have run on an empty host, which could only guess these two. */
+    /* The command may have run on an empty host, which could only guess the voters and the revision. */
     const char *missing = missing_voter(own, restore->said);
     if (missing != NULL) {
         return object(restore, OBJECTION_OTHER_VOTERS, missing);
+    }
+    if (leaves_quorum(own, restore->said)) {
+        return object(restore, OBJECTION_MORE_VOTERS, own->name);
     }
     return object(restore, own->revision > restore->said->revision ? OBJECTION_LOWER_REVISION : OBJECTION_NONE,
                   own->name);
@@ -272,6 +282,7 @@ const char *takeover_explain(const struct takeover_verdict *verdict, struct aren
         [OBJECTION_UNKNOWN_AGE] = "cannot tell whether its last write came before the restore",
         [OBJECTION_OTHER_RESTORE] = "has another restore",
         [OBJECTION_OTHER_VOTERS] = "is a voter of the old cluster, and the restore does not list it",
+        [OBJECTION_MORE_VOTERS] = "knows fewer voters than the restore lists",
         [OBJECTION_LOWER_REVISION] = "has a higher revision than the restore",
     };
     const char *restored = verdict->restore != NULL ? printable(arena, verdict->restore->said->name) : "this member";

@@ -357,7 +357,6 @@ void takeover_print_next_steps(const struct site *site, const struct takeover *t
     }
     if (site->found.members_from_flags && t->result.member_count == site->found.member_count) {
         printf("The members are those of initial-cluster, because the old data does not list them. If that list is "
-               "incomplete, correct it and repeat this command. Otherwise, the missing members can serve as a second "
-               "cluster.\n");
+               "outdated, correct it and repeat this command. A wrong list can leave two clusters that both serve.\n");
     }
 }

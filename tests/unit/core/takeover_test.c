@@ -110,6 +110,11 @@ static void test_a_majority_needs_the_same_voters_and_a_higher_revision(void **s
     grown->standing->unstarted = grown->standing->addresses[2]; /* it has replaced a voter that the restore lists */
     assert_int_equal(decide(false, grown, restored(0), NULL).objection, OBJECTION_OTHER_VOTERS);
     assert_int_equal(decide(false, bumped, restored(0), NULL).objection, OBJECTION_LOWER_REVISION);
+    Kedgepb__History *larger = restored(0);
+    larger->voters = 4;
+    assert_int_equal(decide(false, old(1, BEFORE_MS), larger, NULL).outcome, TAKEOVER_JOIN);
+    larger->voters = 5;
+    assert_int_equal(decide(false, old(1, BEFORE_MS), larger, NULL).objection, OBJECTION_MORE_VOTERS);
 }
 
 static void test_a_leader_or_a_later_write_overtakes_a_pending_restore(void **state)
