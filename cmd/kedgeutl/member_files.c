@@ -287,6 +287,10 @@ const char *member_files_combine(struct arena *arena, const struct member_files 
 {
     struct reading r = {.arena = arena, .files = files};
     const char *error = combine(&r, path);
+    if (error == NULL && reach(&r) == 0) {
+        error = "that member has no data, because it had not finished joining. Use another member's data directory or "
+                "a backup";
+    }
     if (error == NULL && *files->wal_dir != '\0') {
         report(&r);
     }

@@ -47,8 +47,9 @@ bool start_has_only_intact_copy(const struct start_facts *f)
 
 static unsigned last_resort(const struct start_facts *f)
 {
-    return (f->files.backend_intact && !f->files.unused) || f->files.etcd_backend ? ADVICE_RESTORE_FILES
-                                                                                  : ADVICE_RESTORE_BACKUP;
+    const bool has_data = !f->files.unused && (!f->files.empty || f->files.has_keys);
+    return (f->files.backend_intact && has_data) || f->files.etcd_backend ? ADVICE_RESTORE_FILES
+                                                                          : ADVICE_RESTORE_BACKUP;
 }
 
 /* `member replace` takes a learner for its own unfinished work, and gives it no new ID. */
