@@ -2,6 +2,7 @@
 #include "base/canary.h"
 #include "base/check.h"
 #include "base/failpoint.h"
+#include "core/member/history_file.h"
 #include "core/start/start_impl.h"
 #include "kv/cluster/learners.h"
 #include "raft/ids.h"
@@ -116,11 +117,10 @@ static int set_old_data_aside(struct start *start)
     return error != 0 ? error : start_set_marks(start, REPAIR_MARK_JOINING);
 }
 
-int start_join(struct start *start)
+static int create_joiner(struct start *start)
 {
     const struct start_facts *facts = &start->facts;
     const bool is_new_member = facts->files.damage == START_EMPTY && start->settings.joins;
-    CHECK(facts->checked && facts->joiner_id != 0);
     int error = is_new_member ? 0 : set_old_data_aside(start);
     error = error != 0 ? error : start_clear_marks(start, ~(unsigned)(REPAIR_MARK_JOINING | LASTING_MARKS));
     if (error == 0 && facts->survey.self != NULL && kv_learner_is_expected(facts->survey.self)) {
@@ -129,6 +129,22 @@ int start_join(struct start *start)
     if (error == 0) {
         error = create_wal(start, (struct wal_metadata){facts->joiner_id, facts->survey.cluster_id}, NULL, 0);
     }
+    return error;
+}
+
+static int adopt_history(struct start *start)
+{
+    const struct wal_config *wal = &start->settings.wal;
+    const int error = history_file_write(wal->fs, wal->dir, start->facts.takeover.restore->said->id);
+    return error != 0 ? error : start_clear_marks(start, REPAIR_MARK_RECONSIDER);
+}
+
+int start_join(struct start *start)
+{
+    const struct start_facts *facts = &start->facts;
+    CHECK(facts->checked && facts->joiner_id != 0);
+    const bool keeps_files = start_has_joined_restore(facts) && facts->joiner_id == facts->files.self.node_id;
+    const int error = keeps_files ? adopt_history(start) : create_joiner(start);
     start->joined = error == 0;
     start->facts.takeover = (struct takeover_verdict){0};
     return error;

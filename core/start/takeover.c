@@ -235,6 +235,18 @@ static unsigned marks_for(const struct start *start, const struct takeover_party
                : 0;
 }
 
+static bool is_same_restore(uint64_t history, const struct takeover_party *restore)
+{
+    return ((history ^ restore->said->id) & RESTORE_BITS) == 0;
+}
+
+bool start_has_joined_restore(const struct start_facts *facts)
+{
+    const struct start_files *files = &facts->files;
+    return facts->takeover.outcome == TAKEOVER_JOIN && files->empty && !facts->pending && files->wal_intact &&
+           (files->marks & REPAIR_MARK_LOST) == 0 && is_same_restore(files->history, facts->takeover.restore);
+}
+
 const struct survey_reply *start_judge_takeover(struct start *start, const struct survey_reply *replies, size_t count)
 {
     struct start_facts *facts = &start->facts;
@@ -262,13 +274,13 @@ const struct survey_reply *start_judge_takeover(struct start *start, const struc
         return NULL;
     }
     /* A member that has joined has no data from before the command, and a pending restore has counted on no member. */
-    facts->place_is_free = !facts->files.empty && !facts->pending;
+    facts->place_is_free = (!facts->files.empty && !facts->pending) || start_has_joined_restore(facts);
     for (size_t i = 0; i < known.peer_count; i++) {
         facts->place_is_free |=
             peers[i].said->id == facts->takeover.restore->said->id && peers[i].said->standing->pending;
     }
     /* Only an old copy can still be pending if this host has belonged to its history. */
-    facts->place_is_free &= ((facts->files.replaced ^ facts->takeover.restore->said->id) & RESTORE_BITS) != 0;
+    facts->place_is_free &= !is_same_restore(facts->files.replaced, facts->takeover.restore);
     return sources[facts->takeover.restore - peers];
 }
 

@@ -132,16 +132,23 @@ def test_an_old_copy_and_an_emptied_host_start_another_history(cluster, m1, m2, 
 def test_a_waiting_restore_restarts_after_a_member_has_joined(*_):
     with InitCluster(5) as cluster:
         prepare(cluster)
-        m1, m2, m3, *rest = cluster.hosts
+        m1, m2, m3, m4, m5 = cluster.hosts
         cluster.kill()
         done(m1, "restore", MAJORITY, cluster.snapshot)
         listen(m1)
         m2.begin()
-        wait_logged(m2, "set this member's old data aside")
+        wait_for("m2 to join", lambda: re.search(r"(?s)joining the restored.*serving peer traffic", m2.output(2000)), pause=0.1)
         m1.kill()
-        cluster.start(m1, m3)
-        cluster.start(*rest)
+        m2.kill()
+        result = m2.tool("restore", MAJORITY, m2.data)
+        check(result.status != 0 and "has no data" in result.errors, result)
+        listen(m1)
+        cluster.start(m3, m4)
+        m1.kill()
+        cluster.start(m2)  # it completes the quorum
+        cluster.start(m1, m5)
         check_whole(cluster, ["a"])
+        check_equal("the directories that m2 has set aside", len(list(Path(m2.data, "damaged").glob("*Z*"))), 1)
 
 
 def test_an_abandoned_restore_stays_overtaken(cluster, m1, m2, m3):
