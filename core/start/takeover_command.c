@@ -191,6 +191,17 @@ static void note_omitted(struct omitted *omitted, const struct kv_member *chosen
     }
 }
 
+bool takeover_site_is_unused(const struct takeover_site *site)
+{
+    return site->earlier.command_ms != 0 && site->write_ms == site->earlier.command_ms;
+}
+
+/* Whether a majority of `listed` members can stay out of a majority of the `chosen` ones, which omit some of them. */
+static bool can_split(size_t chosen, size_t listed, size_t omitted)
+{
+    return listed > 2 && omitted + (chosen - 1) / 2 > listed / 2;
+}
+
 const char *takeover_other_majority(const struct takeover_site *site, const struct kv_member *chosen, size_t count,
                                     const char *later_urls, struct arena *arena)
 {
@@ -201,7 +212,9 @@ const char *takeover_other_majority(const struct takeover_site *site, const stru
         note_omitted(&of_flags, chosen, count, &settings->initial[i].peer_urls, arena);
     }
     /* Flags that lack a chosen member are older than the data. */
-    if (of_flags.count > count && of_flags.count + count == settings->initial_count) {
+    const bool flags_differ = takeover_site_is_unused(site) ? can_split(count, settings->initial_count, of_flags.count)
+                                                            : of_flags.count > count;
+    if (flags_differ && of_flags.count + count == settings->initial_count) {
         return of_flags.urls;
     }
     if (later_urls == NULL || url_list_parse(arena, later_urls, &later) != NULL) {
@@ -211,12 +224,17 @@ const char *takeover_other_majority(const struct takeover_site *site, const stru
         note_omitted(&of_backup, chosen, count, &(struct url_list){.items = &later.items[i], .count = 1}, arena);
     }
     /* As many members at other addresses are the operator's list of new hosts. */
-    return of_backup.count > later.count / 2 && count < later.count ? of_backup.urls : NULL;
+    if (count == later.count || !can_split(count, later.count, of_backup.count)) {
+        return NULL;
+    }
+    /* Only the member's own data is known to be older than the backup. The flags may list members that were added since. */
+    const bool is_outdated = !site->members_from_flags && !takeover_site_is_unused(site) && of_backup.count == 0;
+    return count < later.count || is_outdated ? later_urls : NULL;
 }
 
 uint64_t takeover_replaced(const struct takeover_site *site)
 {
-    const bool is_unused = site->earlier.replaced != 0 && site->write_ms == site->earlier.command_ms;
+    const bool is_unused = site->earlier.replaced != 0 && takeover_site_is_unused(site);
     return is_unused ? site->earlier.replaced : site->history;
 }
 

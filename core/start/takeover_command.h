@@ -54,8 +54,10 @@ enum takeover_obstacle takeover_find_obstacle(const struct takeover_site *site);
 
 /* The other members of the site, with the names and peer URLs that they get. One that is left out has `learner` set. */
 struct kv_member *takeover_other_members(const struct takeover_site *site, size_t *count, struct arena *arena);
-/* The peer URLs of members that are not among the chosen ones, if they are a majority of the flags' members or of
- * later_urls; otherwise NULL. later_urls: the comma-separated peer URLs of a backup that is newer than the data, or NULL. */
+/* Whether the member's data is an earlier restore that no write has followed. Its member list may be a guess. */
+bool takeover_site_is_unused(const struct takeover_site *site);
+/* Peer URLs from the flags or from later_urls, if a majority of those members could serve next to the chosen ones;
+ * otherwise NULL. later_urls: the comma-separated peer URLs of a backup that is newer than the data, or NULL. */
 const char *takeover_other_majority(const struct takeover_site *site, const struct kv_member *chosen, size_t count,
                                     const char *later_urls, struct arena *arena);
 /* The history that this host must not join again. A restore that nothing has followed passes its own on. */

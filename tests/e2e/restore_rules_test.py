@@ -356,6 +356,24 @@ def test_a_majority_of_too_few_members_is_refused(cluster, m1, *_):
     refused(m1, "could serve as a second cluster", "restore", MAJORITY, cluster.snapshot)  # the data is outdated
 
 
+def test_a_restore_of_three_out_of_five_members_is_refused(*_):
+    with InitCluster(5) as cluster:
+        prepare(cluster)
+        cluster.back_up()
+        cluster.kill()
+        m1 = cluster.hosts[0]
+        shutil.rmtree(m1.data)
+        settings = m1.config.read_text()
+        m1.config.write_text(re.sub(r',m4=[^"]*', "", settings))
+        done(m1, "restore", cluster.snapshot)
+        refused(m1, "could serve as a second cluster", "restore", MAJORITY, cluster.snapshot)  # the backup lists five
+        m1.config.write_text(settings)
+        shutil.rmtree(cluster.backups)
+        refused(m1, "could serve as a second cluster", "restore", MAJORITY, cluster.snapshot)  # the flags do
+        shutil.rmtree(m1.data)
+        check("once 3 of the 5 members run" in done(m1, "restore", MAJORITY, cluster.snapshot), "the advice does not work")
+
+
 def test_members_that_only_the_archive_lists_are_not_left_out(cluster, m1, m2, m3):
     for host in (m3, m2):
         wait_for("the removal", lambda host=host: cluster.ctl("member", "remove", host.name, at=m1).status == 0, pause=0.5)

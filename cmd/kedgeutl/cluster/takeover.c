@@ -132,14 +132,14 @@ static const char *check_members(const void *arg, const struct snapshot_restore_
                "could serve as a second cluster, so nothing was changed. List all members in initial-cluster. If this "
                "is the only member, omit --require-majority";
     }
-    return missing == NULL ? NULL
-                           : arena_printf(site->arena,
-                                          "the restore would leave out %s, which initial-cluster or a later backup "
-                                          "lists. They could serve as a second "
-                                          "cluster, so nothing was changed. Restore on a host with current data, or "
-                                          "move this member's data aside and list all members in "
-                                          "initial-cluster. If they were removed, omit --require-majority",
-                                          printable(site->arena, missing));
+    return missing == NULL
+               ? NULL
+               : arena_printf(site->arena,
+                              "the restore's member list may be outdated: initial-cluster or a later backup lists %s. "
+                              "Those members could serve as a second cluster, so nothing was changed. Restore on a "
+                              "host with current data, or move this member's data aside and list the current members "
+                              "in initial-cluster. If they were removed, omit --require-majority",
+                              printable(site->arena, missing));
 }
 
 static uint64_t choose_cluster_id(const struct site *site, const struct takeover *t)
@@ -161,7 +161,8 @@ void takeover_note_backups(const struct site *site, struct takeover *t, const st
     for (size_t i = 0; i < catalog->count; i++) {
         const int64_t revision = catalog->lineages[i].end.revision;
         const struct backup_manifest *newest = backup_lineage_newest_good(&catalog->lineages[i]);
-        if (site_is_in_backup(site, newest) && newest->revision > site->old.revision &&
+        if (site_is_in_backup(site, newest) &&
+            (newest->revision > site->old.revision || takeover_site_is_unused(&site->found)) &&
             newest->revision > t->later_revision) {
             t->later_revision = newest->revision;
             t->later_peer_urls = arena_printf(site->arena, "%s", newest->peer_urls);
@@ -357,6 +358,7 @@ void takeover_print_next_steps(const struct site *site, const struct takeover *t
     }
     if (site->found.members_from_flags && t->result.member_count == site->found.member_count) {
         printf("The members are those of initial-cluster, because the old data does not list them. If that list is "
-               "outdated, correct it and repeat this command. A wrong list can leave two clusters that both serve.\n");
+               "outdated, correct it, move the new data directory aside, and repeat this command. A wrong list can "
+               "leave two clusters that both serve.\n");
     }
 }
