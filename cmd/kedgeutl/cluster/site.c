@@ -18,6 +18,9 @@
 
 #define MAX_URLS 256
 #define STEP_DOWN_ELECTIONS 5 /* two for the leader, and two more for its followers */
+/* A script may run the command right after the last write. The members compare the two times over the network, and could
+ * then never tell which came first. */
+#define SETTLE_MS 500
 
 /* --- the data ----------------------------------------------------------------------------------------------------- */
 
@@ -190,6 +193,7 @@ void site_survey(struct site *site)
         add_urls_of_backups(site, &urls);
     }
     const uint64_t until_ns = clock_monotonic_ns() + STEP_DOWN_ELECTIONS * config->election_timeout_ms * 1000000;
+    usleep(SETTLE_MS * 1000);
     ask_all(site, &urls);
     while (!site->running && takeover_find_obstacle(&site->found) == OBSTACLE_LEADER &&
            clock_monotonic_ns() < until_ns) {
