@@ -193,7 +193,7 @@ void site_survey(struct site *site)
         add_urls_of_backups(site, &urls);
     }
     const uint64_t until_ns = clock_monotonic_ns() + STEP_DOWN_ELECTIONS * config->election_timeout_ms * 1000000;
-    usleep(SETTLE_MS * 1000);
+    clock_rest_ns(SETTLE_MS * UINT64_C(1000000));
     ask_all(site, &urls);
     while (!site->running && takeover_find_obstacle(&site->found) == OBSTACLE_LEADER &&
            clock_monotonic_ns() < until_ns) {
