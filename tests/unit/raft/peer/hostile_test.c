@@ -412,6 +412,13 @@ static void test_streams_are_asked_for_with_etcds_headers(void **state)
     close(port.fd);
 }
 
+static bool is_probe(int fd)
+{
+    static const char start[] = "GET /raft/probing";
+    char got[sizeof start] = "";
+    return recv(fd, got, sizeof got - 1, MSG_PEEK) > 0 && strcmp(got, start) == 0;
+}
+
 /* How often a member dials within a second, when each connection is answered with this. */
 static unsigned dials(struct peer_fixture *bed, const char *answer, size_t len)
 {
@@ -422,11 +429,11 @@ static unsigned dials(struct peer_fixture *bed, const char *answer, size_t len)
     while (clock_monotonic_ns() < until) {
         int fd = accept4(port.fd, NULL, NULL, SOCK_NONBLOCK);
         if (fd >= 0) {
-            count++;
             peer_fixture_run(bed, 2);
             ssize_t n = send(fd, answer, len, MSG_NOSIGNAL);
             (void)n;
             peer_fixture_run(bed, 5);
+            count += !is_probe(fd); /* a peer that becomes active gets one */
             close(fd);
         }
         loop_step(&bed->loop, 2);
