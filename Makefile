@@ -290,12 +290,15 @@ image: ## build both images of deploy/Dockerfile with buildah, and test them (ne
 	@tests/image
 
 # --- source ---------------------------------------------------------------------------------------------------------
-.PHONY: lint tidy tidy-quick lint-scripts structure circles manifests docs
-lint: structure circles manifests tidy lint-scripts ## all linters and structure checks
+.PHONY: lint tidy tidy-quick lint-scripts structure circles manifests drivers docs
+lint: structure circles manifests tidy lint-scripts drivers ## all linters and structure checks
 
 lint-scripts: ## ruff, mypy, shellcheck and go vet on files that are not in tests/lint/exempt-files
 	@tests/lint/scripts_test
 	@tests/lint/scripts
+
+drivers: ## build the fault matrix's Java and TypeScript drivers with all checks (needs ./bootstrap prove)
+	@tests/interop/faults/drivers/build
 
 circles: all ## files of a folder that use each other in a circle
 	@tests/lint/circles_test

@@ -14,6 +14,7 @@
 // each of many faults. See docs/reference/faults.md.
 //
 //	faults -matrix -beside build/interop/bin/etcd -cells 'crash/leader'
+//	faults -matrix -beside build/interop/bin/etcd -drivers build/interop/drivers -cells 'haproxy/.*/jetcd'
 package main
 
 import (

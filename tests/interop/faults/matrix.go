@@ -25,6 +25,8 @@ type matrixOptions struct {
 	results   string
 	parallel  int
 	apiserver string
+	drivers   string
+	product   bool
 	add       bool
 	isolated  bool
 }
@@ -36,6 +38,8 @@ func (m *matrixOptions) register() {
 	flag.BoolVar(&m.add, "add", false, "add to the stored rounds of the selected cells, instead of replacing them")
 	flag.IntVar(&m.parallel, "parallel", 9, "cells that run at the same time; a cell that needs much CPU counts as several")
 	flag.StringVar(&m.apiserver, "apiserver", "", "path of a kube-apiserver to use as the client, for the disk faults and the crash")
+	flag.StringVar(&m.drivers, "drivers", "", "directory of the built drivers; runs the client matrix, whose cells are named FAULT/WAY/ROUNDTRIP/{leader,follower}/CLIENT")
+	flag.BoolVar(&m.product, "product", false, "with -drivers, select from all combinations instead of those that cover every pair of values")
 	flag.BoolVar(&m.isolated, "isolated", false, "internal: the process is already in its own namespaces")
 }
 
@@ -44,11 +48,15 @@ type cell struct {
 	fault  *fault
 	target string
 	down   bool
+	access *access // only in the client matrix
 }
 
 var targets = []string{"leader", "follower", "all"}
 
 func (c cell) String() string {
+	if c.access != nil {
+		return fmt.Sprintf("%s/%s/%dms/%s", c.fault.name, c.access.way.name, c.access.roundTrip.Milliseconds(), c.target)
+	}
 	if c.down {
 		return c.fault.name + "/" + c.target + "/down"
 	}
@@ -60,9 +68,9 @@ func allCells() []cell {
 	for _, f := range faults {
 		for _, target := range targets {
 			if !f.needsDown {
-				cells = append(cells, cell{f, target, false})
+				cells = append(cells, cell{fault: f, target: target})
 			}
-			cells = append(cells, cell{f, target, true})
+			cells = append(cells, cell{fault: f, target: target, down: true})
 		}
 	}
 	return cells
@@ -92,24 +100,48 @@ func matrixMain(ctx context.Context, o *options) int {
 	return 0
 }
 
-func runMatrix(ctx context.Context, o *options) (worse int, err error) {
+// selectCells also returns the subdirectory for their results.
+func selectCells(o *options) (cells []cell, directory string, err error) {
 	pattern, err := regexp.Compile(o.matrix.cells)
+	if err != nil {
+		return nil, "", err
+	}
+	cells = slices.DeleteFunc(allCells(), func(c cell) bool {
+		return !pattern.MatchString(c.String()) || (o.matrix.apiserver != "" && !c.fault.kubernetes)
+	})
+	example := allCells()[0].String()
+	switch {
+	case o.matrix.apiserver != "" && o.matrix.drivers != "":
+		return nil, "", errors.New("-apiserver and -drivers select different matrices; give only one")
+	case o.matrix.apiserver != "":
+		directory = "kubernetes"
+	case o.matrix.drivers != "":
+		cells, directory = clientCells(pattern, o.matrix.product), "clients"
+		example = "crash/haproxy/20ms/follower/jetcd, and some need -product"
+		if o.alone() {
+			directory = "clients-alone"
+		}
+	}
+	if len(cells) == 0 {
+		return nil, "", fmt.Errorf("no cell matches %q; the names look like %s", o.matrix.cells, example)
+	}
+	return cells, directory, nil
+}
+
+// alone is whether the client matrix runs without a second cluster.
+func (o *options) alone() bool { return o.matrix.drivers != "" && o.beside == nil }
+
+func runMatrix(ctx context.Context, o *options) (worse int, err error) {
+	cells, directory, err := selectCells(o)
 	if err != nil {
 		return 0, err
 	}
-	cells := slices.DeleteFunc(allCells(), func(c cell) bool {
-		return !pattern.MatchString(c.String()) || (o.matrix.apiserver != "" && !c.fault.kubernetes)
-	})
-	if len(cells) == 0 {
-		return 0, fmt.Errorf("no cell matches %q; the names look like %s", o.matrix.cells, allCells()[0])
-	}
-	if o.matrix.apiserver != "" {
-		o.matrix.results = filepath.Join(o.matrix.results, "kubernetes")
-	}
+	o.matrix.results = filepath.Join(o.matrix.results, directory)
 	m := &matrix{options: o, scratch: o.folder}
 	if m.store, err = openResults(o.matrix.results); err != nil {
 		return 0, err
 	}
+	m.store.alone = o.alone()
 	if o.rounds > 0 {
 		err = m.run(ctx, cells)
 	}
@@ -130,14 +162,16 @@ func (m *matrix) prepareNamespaces() (err error) {
 }
 
 func (m *matrix) run(ctx context.Context, cells []cell) error {
-	if len(m.programs) != 3 || len(m.beside) != 3 || m.matrix.parallel < 1 {
+	if len(m.programs) != 3 || (len(m.beside) != 3 && !m.alone()) || m.matrix.parallel < 1 {
 		return errors.New("-matrix needs three members each in -programs and -beside, and a positive -parallel")
 	}
 	if err := m.prepareNamespaces(); err != nil {
 		return err
 	}
 	defer m.names.Close()
-	runtime.GOMAXPROCS(1) // the clients mostly sleep, and waking a second thread for each request costs more than it gains
+	if m.matrix.drivers == "" { // the client matrix also forwards packets, which must not wait for a thread
+		runtime.GOMAXPROCS(1) // the clients mostly sleep, and waking a second thread for each request costs more than it gains
+	}
 	if !m.matrix.add {
 		m.store.forget(cells)
 	}
@@ -151,8 +185,10 @@ func (m *matrix) run(ctx context.Context, cells []cell) error {
 			weight := max(1, c.fault.weight)
 			if m.matrix.apiserver != "" {
 				weight = apiserverWeight
+			} else if c.access != nil {
+				weight = librariesWeight
 			}
-			jobs = append(jobs, job{c, len(m.store.rounds[c.String()]) + round + 1, min(weight, m.matrix.parallel)})
+			jobs = append(jobs, job{c, len(m.store.rounds[c.resultNames()[0]]) + round + 1, min(weight, m.matrix.parallel)})
 		}
 	}
 	// The cells that need much CPU run last, where they cannot disturb the others.
@@ -174,7 +210,7 @@ func (m *matrix) run(ctx context.Context, cells []cell) error {
 			if err == nil {
 				err = m.store.add(j.cell, r)
 			}
-			outcome := r.String()
+			outcome := m.store.describe(j.cell, r)
 			if err != nil {
 				failed.Add(1)
 				outcome = "FAILED: " + err.Error()
@@ -198,8 +234,12 @@ func (m *matrix) runRound(ctx context.Context, c cell, number int) (round, error
 	var scores [2]score
 	var errs [2]error
 	var ready, finished sync.WaitGroup
-	ready.Add(2)
-	for side, programs := range [][]string{m.programs, m.beside} {
+	sides := [][]string{m.programs, m.beside}
+	if m.alone() {
+		sides = sides[:1]
+	}
+	ready.Add(len(sides))
+	for side, programs := range sides {
 		finished.Go(func() {
 			logs := filepath.Join(m.matrix.results, "logs", strings.ReplaceAll(c.String(), "/", "_"), fmt.Sprintf("%d-%s", number, sideNames[side]))
 			t := &trial{matrix: m, cell: c, logs: logs}

@@ -15,7 +15,8 @@ import (
 
 // results are the rounds of each cell. They are saved after every round.
 type results struct {
-	file string
+	file  string
+	alone bool // the rounds have no scores of etcd
 
 	mu     sync.Mutex
 	rounds map[string][]round
@@ -36,16 +37,34 @@ func openResults(directory string) (*results, error) {
 	return r, nil
 }
 
+// resultNames returns the names under which the cell's rounds are stored.
+func (c cell) resultNames() (names []string) {
+	if c.access == nil {
+		return []string{c.String()}
+	}
+	for _, l := range c.access.libraries {
+		names = append(names, c.with(l))
+	}
+	return names
+}
+
 func (r *results) forget(cells []cell) {
 	for _, c := range cells {
-		delete(r.rounds, c.String())
+		for _, name := range c.resultNames() {
+			delete(r.rounds, name)
+		}
 	}
 }
 
 func (r *results) add(c cell, result round) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.rounds[c.String()] = append(r.rounds[c.String()], result)
+	if c.access == nil {
+		r.rounds[c.String()] = append(r.rounds[c.String()], result)
+	}
+	for l := range result.Kedge.libraries {
+		r.rounds[c.with(l)] = append(r.rounds[c.with(l)], result.of(l))
+	}
 	data, err := json.MarshalIndent(r.rounds, "", " ")
 	if err != nil {
 		return err
@@ -61,6 +80,9 @@ func (c cell) refuses() bool { return c.fault.refusal && (c.down || c.target == 
 
 // report prints the Markdown table, and then each measure in which kedge is worse. It counts the cells that are worse, and those without rounds.
 func (r *results) report(out io.Writer, cells []cell, kubernetes bool) (worse, missing int) {
+	if cells[0].access != nil {
+		return r.reportClients(out, cells)
+	}
 	if kubernetes {
 		r.table(out, cells, measures[:1])
 	} else {
@@ -77,7 +99,7 @@ func (r *results) report(out io.Writer, cells []cell, kubernetes bool) (worse, m
 		var behind []string
 		for _, m := range measures {
 			if v := m.compare(rounds); v.worse {
-				behind = append(behind, fmt.Sprintf("%s %s %s (tolerance %.1f)", m.name, m.pair(v.kedge, v.etcd), m.unit, v.tolerance))
+				behind = append(behind, m.finding(v))
 			}
 		}
 		switch {
@@ -105,7 +127,7 @@ func (r *results) table(out io.Writer, cells []cell, columns []measure) {
 	fmt.Fprintf(out, "\n|---|---|%s\n", strings.Repeat("--:|", 2*len(columns)))
 	for _, f := range faults {
 		for _, target := range targets {
-			row := []cell{{f, target, false}, {f, target, true}}
+			row := []cell{{fault: f, target: target}, {fault: f, target: target, down: true}}
 			if !slices.Contains(cells, row[0]) && !slices.Contains(cells, row[1]) {
 				continue
 			}

@@ -16,13 +16,23 @@ type score struct {
 	Silence float64 `json:"silence"`         // longest time without an event on any one watch, in seconds
 	Large   float64 `json:"large,omitempty"` // percent of the large requests that succeeded
 
-	errors string // for the notes among the server logs
+	// Only in the client matrix, where Success covers the writes.
+	Lists   float64  `json:"lists,omitempty"`   // percent of the lists that succeeded
+	Lease   float64  `json:"lease,omitempty"`   // 100 if the lease was kept
+	Skipped float64  `json:"skipped,omitempty"` // events that the watch left out
+	Wrong   []string `json:"wrong,omitempty"`   // lost writes and stale lists
+
+	libraries map[*library]score // instead of the figures, if several libraries shared the cluster
+	invalid   error              // why the figures mean nothing
+	errors    string             // for the notes among the server logs
 }
 
 type round struct {
 	Kedge score `json:"kedge"`
 	Etcd  score `json:"etcd"`
 }
+
+func (r round) of(l *library) round { return round{r.Kedge.libraries[l], r.Etcd.libraries[l]} }
 
 func (r round) String() string {
 	var parts []string
@@ -42,18 +52,31 @@ type measure struct {
 }
 
 // A randomized election timeout varies by one second, which is 5 % of an ordinary round.
+const secondsFloor, percentFloor = 1, 5
+
+var (
+	writeGap     = measure{"write gap", "s", func(s score) float64 { return s.Gap }, secondsFloor}
+	watchSilence = measure{"watch silence", "s", func(s score) float64 { return s.Silence }, secondsFloor}
+)
+
 var measures = []measure{
-	{"success", "%", func(s score) float64 { return s.Success }, 5},
-	{"write gap", "s", func(s score) float64 { return s.Gap }, 1},
-	{"watch silence", "s", func(s score) float64 { return s.Silence }, 1},
-	{"large requests", "%", func(s score) float64 { return s.Large }, 5},
+	{"success", "%", func(s score) float64 { return s.Success }, percentFloor},
+	writeGap,
+	watchSilence,
+	{"large requests", "%", func(s score) float64 { return s.Large }, percentFloor},
 }
 
-func (m measure) pair(kedge, etcd float64) string {
-	if m.unit == "%" {
-		return fmt.Sprintf("%.0f / %.0f", kedge, etcd)
+func (m measure) format(value float64) string {
+	if m.unit == "s" {
+		return fmt.Sprintf("%.1f", value)
 	}
-	return fmt.Sprintf("%.1f / %.1f", kedge, etcd)
+	return fmt.Sprintf("%.0f", value)
+}
+
+func (m measure) pair(kedge, etcd float64) string { return m.format(kedge) + " / " + m.format(etcd) }
+
+func (m measure) finding(v comparison) string {
+	return fmt.Sprintf("%s %s %s (tolerance %.1f)", m.name, m.pair(v.kedge, v.etcd), m.unit, v.tolerance)
 }
 
 // A comparison holds the medians of one measure over the rounds of a cell.
@@ -133,6 +156,8 @@ func (t *tally) add(kind string, err error) {
 func (t *tally) percent() float64 { return 100 * float64(t.succeeded) / float64(max(1, t.sent)) }
 
 func (t *tally) errors() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	var lines strings.Builder
 	for _, failure := range slices.Sorted(maps.Keys(t.failures)) {
 		fmt.Fprintf(&lines, "%4d %s\n", t.failures[failure], failure)

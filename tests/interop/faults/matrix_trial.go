@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"kedge/tests/interop/cluster"
 )
 
@@ -78,6 +80,9 @@ func (t *trial) start(ctx context.Context, programs []string) (err error) {
 	if t.matrix.matrix.apiserver != "" {
 		return t.startAPIServer(ctx)
 	}
+	if t.cell.access != nil {
+		return t.startApplications(ctx)
+	}
 	return t.startEtcdClient(ctx)
 }
 
@@ -100,6 +105,10 @@ func (t *trial) chooseTargets(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if t.live != nil && leader != t.live[0] { // the applications are on the earlier target already
+		_, err := pb.NewMaintenanceClient(leader.Conn()).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: t.live[0].ID()})
+		return err
+	}
 	followers := slices.DeleteFunc(t.cluster.Serving(), func(n *cluster.Node) bool { return n == leader })
 	t.live = append([]*cluster.Node{leader}, followers...)
 	t.targets = map[string][]*cluster.Node{"leader": t.live[:1], "follower": t.live[1:2], "all": t.live}[t.cell.target]
@@ -119,13 +128,15 @@ func (t *trial) measure(ctx context.Context) (score, error) {
 	}
 	var s score
 	var err error
-	if etcd, ok := t.client.(*etcdClient); ok {
+	if t.matrix.matrix.apiserver == "" {
 		var load sync.WaitGroup
-		load.Go(func() { s = etcd.run(ctx, duration+recoveryTime) })
+		load.Go(func() { s = t.client.run(ctx, duration+recoveryTime) })
 		sleep(ctx, duration)
 		stop()
 		err = errors.Join(t.heal(), t.restartExited(&notes))
-		etcd.reconnect(ctx, recoveryTime)
+		if etcd, ok := t.client.(*etcdClient); ok {
+			etcd.reconnect(ctx, recoveryTime)
+		}
 		load.Wait()
 	} else { // kube-apiserver's randomized reconnect backoff would decide the score of a recovery
 		s = t.client.run(ctx, duration)
@@ -133,7 +144,7 @@ func (t *trial) measure(ctx context.Context) (score, error) {
 		err = t.heal()
 	}
 	s.Large = t.large.wait(&notes)
-	return s, errors.Join(err, ctx.Err(), os.WriteFile(filepath.Join(t.logs, "notes"), []byte(notes+s.errors), 0o644))
+	return s, errors.Join(err, s.invalid, ctx.Err(), os.WriteFile(filepath.Join(t.logs, "notes"), []byte(notes+s.errors), 0o644))
 }
 
 func (t *trial) heal() (err error) {
