@@ -236,6 +236,9 @@ static void clear_left_over(struct core *core)
 
 static void check_quota(struct core *core)
 {
+    if (core->alarm.over_quota && backend_stats(kv_backend(core->kv)).data_estimated) {
+        return; /* a low estimate must not clear the alarm */
+    }
     struct kv_stats stats = kv_stats(core->kv);
     if (!near_quota(&stats)) {
         core->alarm.over_quota = false;

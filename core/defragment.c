@@ -95,7 +95,7 @@ static bool backend_is_quiet(const struct core *core)
 
 static bool has_enough_free_space(const struct core *core)
 {
-    struct kv_stats stats = kv_stats(core->kv);
+    struct backend_stats stats = backend_stats(kv_backend(core->kv));
     return stats.size_in_use_bytes < stats.size_bytes &&
            (stats.size_bytes - stats.size_in_use_bytes) * WORTH_PARTS >= stats.size_bytes;
 }

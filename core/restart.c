@@ -11,7 +11,7 @@
 
 /* --- the decision ------------------------------------------------------------------------------------------------- */
 
-/* A database is a little larger than its snapshot. */
+/* A database is at least a little larger than its snapshot. The snapshot's size does not show its page padding. */
 static uint64_t rebuild_bytes(uint64_t snapshot_bytes, uint64_t wal_segment_bytes)
 {
     return snapshot_bytes + snapshot_bytes / 8 + wal_segment_bytes;
@@ -181,7 +181,7 @@ static struct restart_facts gather_facts(const struct core *core)
     const struct restart *restart = core->restart;
     const uint64_t self = core->config.member_id;
     struct restart_facts facts = {.host = restart->resources(restart->arg),
-                                  .database_bytes = kv_stats(core->kv).size_in_use_bytes,
+                                  .database_bytes = backend_stats(kv_backend(core->kv)).size_in_use_bytes,
                                   .wal_complete = core_checkpoint_index(core) == 0};
     facts.host.allowed &= repair_enabled(core);
     size_t count;

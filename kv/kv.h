@@ -97,7 +97,7 @@ struct kv_stats {
     uint64_t stored_index, stored_term;                  /* of the last batch that the backend made durable */
     int64_t revision;                                    /* current */
     int64_t compact_revision;                            /* -1 = never compacted */
-    uint64_t size_bytes, size_in_use_bytes, quota_bytes; /* as in Status; quota 0 = no limit */
+    uint64_t size_bytes, size_in_use_bytes, quota_bytes; /* as in Status: without padding; quota 0 = no limit */
     size_t pending_bytes;                                /* see kv_pending_bytes */
     uint64_t keys;                                       /* that exist at the current revision */
     uint64_t revisions;                                  /* changes in the index, tombstones included */

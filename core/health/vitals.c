@@ -28,13 +28,14 @@ static struct vitals_second take_sample(const struct vitals *v)
     const struct core_stats stats = core_stats(v->core);
     const struct kv_stats kv = kv_stats(core_kv(v->core));
     const struct raft_status raft = core_raft_status(v->core);
+    const struct backend_stats backend = backend_stats(kv_backend(core_kv(v->core)));
     return (struct vitals_second){
         .writes = stats.writes,
         .syncs = stats.syncs,
         .applied = stats.applied_total,
         .keys = kv.keys,
         .live_bytes = kv_live_bytes(core_kv(v->core)),
-        .size = kv.size_bytes,
+        .size = backend.data_estimated ? backend.size_bytes : kv.size_bytes, /* a low estimate would look like growth */
         .leader = raft.leader,
         .leader_changes = stats.leader_changes_total,
         .leader_transfers = raft.transfers,
@@ -255,7 +256,9 @@ void vitals_second(struct vitals *v)
     v->seconds[v->count++ % VITALS_SECONDS] = take_sample(v);
     notice_disk(v, &raft);
     forget_finished_restarts(v);
-    growth_sample(&v->growth, kv_stats(core_kv(v->core)).size_in_use_bytes);
+    if (!backend_stats(kv_backend(core_kv(v->core))).data_estimated) {
+        growth_sample(&v->growth, kv_stats(core_kv(v->core)).size_in_use_bytes);
+    }
     if (v->count % RECENT_S == 0) {
         find_busiest(v);
     }

@@ -42,7 +42,7 @@ void checkpoint_fill(struct core_checkpoint *checkpoint, const struct kv *kv)
     buffer_free(&checkpoint->data_owner);
     checkpoint_v2_json(checkpoint->kv != NULL ? checkpoint->kv : kv, &checkpoint->data_owner);
     checkpoint->data = buffer_bytes(&checkpoint->data_owner);
-    checkpoint->backend_bytes = kv_stats(checkpoint->kv != NULL ? checkpoint->kv : kv).size_bytes;
+    checkpoint->backend_bytes = backend_stats(kv_backend(checkpoint->kv != NULL ? checkpoint->kv : kv)).size_bytes;
 }
 
 static void release(struct log_jobs *log, const struct core_checkpoint *checkpoint)

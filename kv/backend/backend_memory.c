@@ -402,6 +402,7 @@ static struct backend_stats memory_stats(const struct backend *b)
     const struct memory *m = (const struct memory *)b;
     return (struct backend_stats){.size_bytes = atomic_load(&m->size),
                                   .size_in_use_bytes = atomic_load(&m->size_in_use),
+                                  .data_bytes = atomic_load(&m->size_in_use),
                                   .largest_bytes = atomic_load(&m->largest)};
 }
 

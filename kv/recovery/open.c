@@ -5,10 +5,9 @@
 #include "kv/lease/lease_query.h"
 #include "kv/mvcc/op.h"
 #include "kv/recovery/load.h"
+#include "kv/usage/storage_quota.h"
 
 #include <stdlib.h>
-
-#define DEFAULT_QUOTA_BYTES (2ULL << 30)
 
 struct opening {
     struct kv *kv;
@@ -331,20 +330,9 @@ struct auth *kv_auth(struct kv *kv)
 
 /* --- accessors ---------------------------------------------------------------------------------------------------- */
 
-/* The configured quota, or the backend's size limit if that is lower. 0 = no limit. */
-static uint64_t quota_bytes(const struct kv *kv)
-{
-    uint64_t limit = backend_stats(kv->backend).limit_bytes;
-    if (kv->config.quota_bytes < 0) {
-        return limit;
-    }
-    uint64_t quota = kv->config.quota_bytes == 0 ? DEFAULT_QUOTA_BYTES : (uint64_t)kv->config.quota_bytes;
-    return limit != 0 && limit < quota ? limit : quota;
-}
-
 struct kv_stats kv_stats(const struct kv *kv)
 {
-    struct backend_stats backend = backend_stats(kv->backend);
+    const struct storage_usage usage = storage_quota_usage(backend_stats(kv->backend), kv->config.quota_bytes);
     return (struct kv_stats){
         .applied_index = kv->applied_index,
         .applied_term = kv->applied_term,
@@ -352,9 +340,9 @@ struct kv_stats kv_stats(const struct kv *kv)
         .stored_term = kv->stored_term,
         .revision = kv->revision,
         .compact_revision = kv->compact_revision,
-        .size_bytes = backend.size_bytes,
-        .size_in_use_bytes = backend.size_in_use_bytes,
-        .quota_bytes = quota_bytes(kv),
+        .size_bytes = usage.size_bytes,
+        .size_in_use_bytes = usage.size_in_use_bytes,
+        .quota_bytes = usage.quota_bytes,
         .pending_bytes = kv_pending_bytes(kv),
         .keys = index_measure(kv->index, &(struct index_range){bytes_str(""), bytes_of("", 1)}).keys,
         .revisions = index_revisions(kv->index),
@@ -412,15 +400,7 @@ void kv_set_watch(struct kv *kv, struct watch_hub *hub)
     kv->config.watch = hub;
 }
 
-/* The margin keeps writes going during a defragmentation. It has a minimum, because any commit frees many pages. */
 bool op_within_quota(const struct kv *kv, uint64_t cost)
 {
-    enum { MARGIN_PARTS = 16, LEAST_MARGIN_BYTES = 1 << 20 };
-    uint64_t quota = quota_bytes(kv);
-    if (cost == 0 || quota == 0) {
-        return true;
-    }
-    uint64_t margin = quota / MARGIN_PARTS > LEAST_MARGIN_BYTES ? quota / MARGIN_PARTS : LEAST_MARGIN_BYTES;
-    struct backend_stats stats = backend_stats(kv->backend);
-    return stats.size_in_use_bytes + cost < quota && stats.size_bytes + cost < quota + margin;
+    return cost == 0 || storage_quota_admits(backend_stats(kv->backend), kv->config.quota_bytes, cost);
 }

@@ -54,7 +54,8 @@ void disk_space_start(struct disk_space *space, const struct member *member)
 /* A defragmentation, a repair and a snapshot from the leader each write a second copy of the data. */
 static uint64_t needed_bytes(const struct disk_space *space, size_t disk)
 {
-    return HEADROOM_BYTES + (disk == DISK_DATA ? kv_stats(core_kv(space->member->core)).size_in_use_bytes : 0);
+    return HEADROOM_BYTES +
+           (disk == DISK_DATA ? backend_stats(kv_backend(core_kv(space->member->core))).size_in_use_bytes : 0);
 }
 
 void disk_space_report(const struct disk_space *space, Kedgepb__Vitals *vitals, struct arena *arena)

@@ -186,7 +186,7 @@ static void defragmented(struct core_request *request, int error, ProtobufCMessa
 static void defragment(const struct member *member)
 {
     static struct core_request request;
-    struct kv_stats stats = kv_stats(core_kv(member->core));
+    struct backend_stats stats = backend_stats(kv_backend(core_kv(member->core)));
     uint64_t threshold = member->config->defrag_threshold_mb, free_mb = 0;
     if (stats.size_bytes > stats.size_in_use_bytes) {
         free_mb = (stats.size_bytes - stats.size_in_use_bytes) >> 20;

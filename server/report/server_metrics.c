@@ -97,10 +97,13 @@ static void print_backend(const struct member *member, struct buffer *out)
     struct kv_stats stats = kv_stats(core_kv(member->core));
     metrics_gauge(out, "etcd_server_quota_backend_bytes", "Database size at which writes are rejected, in bytes.",
                   (double)member->config->quota_backend_bytes);
-    metrics_gauge(out, "etcd_mvcc_db_total_size_in_bytes", "Size of the database file in bytes.",
+    metrics_gauge(out, "etcd_mvcc_db_total_size_in_bytes", "Size of the database in bytes, excluding page padding.",
                   (double)stats.size_bytes);
     metrics_gauge(out, "etcd_mvcc_db_total_size_in_use_in_bytes",
-                  "Size of the database in bytes, excluding free pages.", (double)stats.size_in_use_bytes);
+                  "Size of the database in bytes, excluding page padding and free pages.",
+                  (double)stats.size_in_use_bytes);
+    metrics_gauge(out, "kedge_db_file_size_bytes", "Size of the database file in bytes.",
+                  (double)backend_stats(kv_backend(core_kv(member->core))).size_bytes);
     metrics_gauge(out, "etcd_debugging_mvcc_keys_total", "Number of keys.", (double)stats.keys);
     metrics_gauge(out, "etcd_debugging_mvcc_current_revision", "The current revision.", (double)stats.revision);
     metrics_gauge(out, "etcd_debugging_mvcc_compact_revision", "The revision of the last compaction, -1 = none.",

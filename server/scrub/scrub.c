@@ -148,11 +148,12 @@ static void start_pass(struct scrub *self, const char *trigger)
 {
     const struct kv_stats kv = kv_stats(core_kv(self->member->core));
     log_info("starting a scrub", log_str("trigger", trigger));
-    self->pass = (struct scrub_pass){.loop = self->member->loop,
-                                     .wal = self->member->engine.log_jobs.wal,
-                                     .revision = kv.revision,
-                                     .database_bytes = kv.size_in_use_bytes,
-                                     .scrubbed_path = self->scrubbed_path};
+    self->pass =
+        (struct scrub_pass){.loop = self->member->loop,
+                            .wal = self->member->engine.log_jobs.wal,
+                            .revision = kv.revision,
+                            .database_bytes = backend_stats(kv_backend(core_kv(self->member->core))).size_in_use_bytes,
+                            .scrubbed_path = self->scrubbed_path};
     self->started_ms = member_wall_ms();
     self->started_ns = clock_monotonic_ns();
     self->running = scrub_pass_start(&self->pass);

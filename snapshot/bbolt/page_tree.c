@@ -4,7 +4,11 @@
 #include "base/check.h"
 #include <stdlib.h>
 
-enum { ELEMENTS = PAGE_BYTES / PAGE_ELEMENT };
+enum {
+    ELEMENTS = PAGE_BYTES / PAGE_ELEMENT,
+    PADDING_PARTS = 32, /* a leaf takes more records until at most 1/PADDING_PARTS of it is padding */
+    ALONE_BYTES = 2 * PADDING_PARTS * PAGE_BYTES, /* enough to outweigh the padding of its leaf and the previous one */
+};
 
 struct tree_element {
     uint32_t flags, key_len, value_len;
@@ -170,7 +174,15 @@ static void branch_add(struct page_tree *tree, unsigned number, struct bytes key
     level_add(level, (struct tree_element){.key_len = (uint32_t)key.len, .child = child}, key);
 }
 
-/* A record that exceeds a page gets a leaf of its own, and is written without being copied. */
+/* etcd counts padding against its quota. So a leaf grows by further pages instead of leaving much of one empty. */
+static bool leaf_is_complete(const struct page_tree_level *level, size_t next_len)
+{
+    const size_t len = PAGE_HEAD + level->count * PAGE_ELEMENT + level->data_len;
+    const size_t padding = (PAGE_BYTES - len % PAGE_BYTES) % PAGE_BYTES;
+    return level->count == ELEMENTS || (PAGE_ELEMENT + next_len > padding && padding * PADDING_PARTS <= len + padding);
+}
+
+/* A very large record gets a leaf of its own, and is written without being copied. */
 static void add_alone(struct page_tree *tree, struct page_tree_level *level, struct tree_element element,
                       struct bytes key, struct bytes value)
 {
@@ -192,10 +204,11 @@ void page_tree_add(struct page_tree *tree, struct bytes key, struct bytes value,
     const struct tree_element element = {
         .flags = bucket ? PAGE_ELEMENT_BUCKET : 0, .key_len = (uint32_t)key.len, .value_len = (uint32_t)value.len};
     CHECK(key.len >= 1 && key.len <= PAGE_KEY_MAX && value.len <= INT32_MAX - 1);
-    if (level->count > 0 && !fits(level, key.len + value.len)) {
+    const bool alone = key.len + value.len >= ALONE_BYTES;
+    if (level->count > 0 && (alone || leaf_is_complete(level, key.len + value.len))) {
         level_close(tree, 0);
     }
-    if (!fits(level, key.len + value.len)) {
+    if (alone) {
         add_alone(tree, level, element, key, value);
         return;
     }

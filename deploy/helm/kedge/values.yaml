@@ -59,6 +59,7 @@ tls:
     adminSecret: ""
 
 # Each member's volume. Allow for twice the quota, the WAL, and a restore next to the old data. These cannot change later.
+# Values of 1 to 10 KB need up to twice as much (docs/guides/quotas.md).
 storage:
   size: 8Gi
   className: ""

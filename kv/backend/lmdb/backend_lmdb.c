@@ -31,10 +31,13 @@
 static struct backend_stats lmdb_stats(const struct backend *b)
 {
     const struct lmdb *l = (const struct lmdb *)b;
+    const bool counted = atomic_load(&l->data_counted); /* first, so that an estimate never passes for a count */
     return (struct backend_stats){.size_bytes = atomic_load(&l->size),
                                   .size_in_use_bytes = atomic_load(&l->size_in_use),
                                   .limit_bytes = lmdb_env_limit(l),
-                                  .largest_bytes = atomic_load(&l->largest)};
+                                  .largest_bytes = atomic_load(&l->largest),
+                                  .data_bytes = atomic_load(&l->data),
+                                  .data_estimated = !counted};
 }
 
 static char *lmdb_fault(const struct backend *b)
@@ -285,6 +288,8 @@ int backend_open_lmdb(const struct backend_lmdb_config *config, struct backend *
         }
     }
     if (error == 0) {
+        l->record_bytes = check.record_bytes;
+        l->records_counted = !config->unchecked && check.left.depth == 0;
         l->left = check.left;
         l->left_bytes = (size_t)check.file_bytes;
         atomic_store(&l->unchecked, check.left.depth > 0);

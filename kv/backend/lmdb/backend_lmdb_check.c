@@ -29,18 +29,22 @@ struct check {
     struct lmdb_check *out;
     const atomic_bool *give_up;
     struct lmdb_rows *rows; /* receives the records of table `key`; may be NULL */
+    uint64_t record_bytes;
 };
 
 /* arg: a struct check, or NULL. */
 static bool row_is_whole(void *arg, unsigned table, struct bytes key, struct bytes stored)
 {
-    const struct check *check = arg;
+    struct check *check = arg;
     struct bytes value;
     if (!lmdb_row_open((enum backend_table)table, key, stored, &value)) {
         return false;
     }
-    if (check != NULL && check->rows != NULL && table == BACKEND_KEY) {
-        lmdb_rows_give(check->rows, key, value);
+    if (check != NULL && table == BACKEND_KEY) {
+        check->record_bytes += lmdb_record_bytes(key.len, stored.len);
+        if (check->rows != NULL) {
+            lmdb_rows_give(check->rows, key, value);
+        }
     }
     return check == NULL || !given_up(check->give_up);
 }
@@ -93,6 +97,7 @@ static int check_whole(struct bytes contents, const struct backend_lmdb_config *
     struct check check = {.contents = contents, .out = out, .give_up = config->give_up};
     int error =
         config->rows == NULL ? check_contents(&check, NULL) : lmdb_rows_run(check_contents, &check, config->rows);
+    out->record_bytes = check.record_bytes;
     return given_up(config->give_up) ? ERR_STOPPED : error;
 }
 

@@ -115,7 +115,7 @@ int lmdb_txn_begin(struct lmdb *l, MDB_txn **txn, const char *what)
     return rc == 0 ? 0 : lmdb_commit_failed(l, rc, what);
 }
 
-int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn)
+int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn, uint64_t record_bytes)
 {
     FAILPOINT(beforeCommit);
     int rc = mdb_txn_commit(txn);
@@ -124,6 +124,7 @@ int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn)
     }
     FAILPOINT(afterCommit);
     l->cut_short = 0;
+    l->record_bytes = record_bytes;
     return lmdb_measure(l);
 }
 
@@ -131,7 +132,8 @@ int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn)
 struct writer {
     struct lmdb *l;
     MDB_txn *txn;
-    MDB_cursor *append; /* at the end of table `key`, or NULL */
+    MDB_cursor *append;    /* at the end of table `key`, or NULL */
+    uint64_t record_bytes; /* l->record_bytes with this transaction's changes */
 };
 
 /* Call it before any other change to table `key`, which would invalidate the append cursor's position. */
@@ -151,17 +153,49 @@ static int put_last(struct writer *w, MDB_val *key, MDB_val *value)
     return rc != 0 ? rc : mdb_cursor_put(w->append, key, value, MDB_APPEND | MDB_RESERVE);
 }
 
+/* Deletes through a cursor, so that one search also finds the record's size. */
+static int delete_revision(struct writer *w, MDB_val key)
+{
+    MDB_cursor *cursor;
+    MDB_val value;
+    append_stop(w);
+    int rc = mdb_cursor_open(w->txn, w->l->tables[BACKEND_KEY], &cursor);
+    if (rc != 0) {
+        return rc;
+    }
+    rc = mdb_cursor_get(cursor, &key, &value, MDB_SET);
+    if (rc == 0) {
+        w->record_bytes -= lmdb_record_bytes(key.mv_size, value.mv_size);
+        rc = mdb_cursor_del(cursor, 0);
+    }
+    mdb_cursor_close(cursor);
+    return rc;
+}
+
+/* Reserves space for a record of table `key`, which may replace another. */
+static int put_revision(struct writer *w, MDB_val *key, MDB_val *value)
+{
+    const MDB_val wanted = *value;
+    w->record_bytes += lmdb_record_bytes(key->mv_size, wanted.mv_size);
+    int rc = put_last(w, key, value);
+    if (rc != MDB_KEYEXIST) {
+        return rc;
+    }
+    append_stop(w);
+    rc = mdb_get(w->txn, w->l->tables[BACKEND_KEY], key, value);
+    if (rc == 0) {
+        w->record_bytes -= lmdb_record_bytes(key->mv_size, value->mv_size);
+    } else if (rc != MDB_NOTFOUND) {
+        return rc;
+    }
+    *value = wanted;
+    return mdb_put(w->txn, w->l->tables[BACKEND_KEY], key, value, MDB_RESERVE);
+}
+
 static int put(struct writer *w, enum backend_table table, struct bytes key, struct bytes value)
 {
     MDB_val k = lmdb_val(key), v = {.mv_size = value.len + LMDB_ROW_CRC};
-    int rc = table == BACKEND_KEY ? put_last(w, &k, &v) : MDB_KEYEXIST;
-    if (rc == MDB_KEYEXIST) {
-        if (table == BACKEND_KEY) {
-            append_stop(w);
-        }
-        v = (MDB_val){.mv_size = value.len + LMDB_ROW_CRC};
-        rc = mdb_put(w->txn, w->l->tables[table], &k, &v, MDB_RESERVE);
-    }
+    int rc = table == BACKEND_KEY ? put_revision(w, &k, &v) : mdb_put(w->txn, w->l->tables[table], &k, &v, MDB_RESERVE);
     if (rc == 0) {
         lmdb_row_seal(table, key, value, v.mv_data);
     }
@@ -171,10 +205,7 @@ static int put(struct writer *w, enum backend_table table, struct bytes key, str
 static int delete_row(struct writer *w, enum backend_table table, struct bytes key)
 {
     MDB_val k = lmdb_val(key);
-    if (table == BACKEND_KEY) {
-        append_stop(w);
-    }
-    int rc = mdb_del(w->txn, w->l->tables[table], &k, NULL);
+    int rc = table == BACKEND_KEY ? delete_revision(w, k) : mdb_del(w->txn, w->l->tables[table], &k, NULL);
     return rc == MDB_NOTFOUND ? 0 : rc;
 }
 
@@ -227,6 +258,7 @@ int lmdb_commit(struct backend *b, const struct backend_batch *batch)
     if (error != 0) {
         return error;
     }
+    w.record_bytes = l->record_bytes;
     if (batch->bytes > atomic_load(&l->largest)) {
         atomic_store(&l->largest, batch->bytes);
     }
@@ -237,7 +269,7 @@ int lmdb_commit(struct backend *b, const struct backend_batch *batch)
         mdb_txn_abort(w.txn);
         error = lmdb_commit_failed(l, rc, "commit");
     } else {
-        error = lmdb_txn_finish(l, w.txn);
+        error = lmdb_txn_finish(l, w.txn, w.record_bytes);
     }
     lmdb_guard_leave(before);
     return error;

@@ -65,8 +65,11 @@ struct lmdb {
     size_t left_bytes;
     struct lmdb_guard *guard;
     MDB_dbi tables[BACKEND_TABLES];
-    atomic_uint_fast64_t size, size_in_use, largest; /* see struct backend_stats */
-    atomic_bool size_held;
+    atomic_uint_fast64_t size, size_in_use, data, largest; /* see struct backend_stats */
+    atomic_bool size_held, data_counted;
+    /* The sum of lmdb_record_bytes over table `key`. Verification counts it, and each commit updates it. */
+    uint64_t record_bytes;
+    bool records_counted;
     pthread_mutex_t lock; /* protects `idle` and `fault` */
     struct lmdb_read *idle;
     char *fault;                             /* the first fault's message */
@@ -103,7 +106,13 @@ int lmdb_damage(struct lmdb *l, const void *at, const char *what);
 
 /* --- backend_lmdb_size.c ------------------------------------------------------------------------------------------ */
 
-/* Reads sizes as of the last commit into size and size_in_use. */
+/* The least that a record takes in etcd's file, where its header has 16 bytes. stored_len includes the checksum. */
+static inline uint64_t lmdb_record_bytes(size_t key_len, size_t stored_len)
+{
+    return 16 + key_len + stored_len - LMDB_ROW_CRC;
+}
+
+/* Reads sizes as of the last commit into size, size_in_use and data. */
 int lmdb_measure(struct lmdb *l);
 
 /* --- backend_lmdb_env.c ------------------------------------------------------------------------------------------- */
@@ -152,8 +161,9 @@ int lmdb_commit(struct backend *b, const struct backend_batch *batch);
 int lmdb_commit_failed(struct lmdb *l, int rc, const char *what);
 /* Begins a write transaction. `what` names the operation in error messages. */
 int lmdb_txn_begin(struct lmdb *l, MDB_txn **txn, const char *what);
-/* Commits a write transaction, or aborts it on failure. Every write to an open backend goes through here. */
-int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn);
+/* Commits a write transaction, or aborts it on failure. Every write to an open backend goes through here.
+ * record_bytes becomes l->record_bytes if the commit succeeds. */
+int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn, uint64_t record_bytes);
 /* After a failed write of a meta page, that page refers to pages which the next commit overwrites. If that commit fails
  * too, the file looks corrupt. The disk may even hold the whole page, although the page cache has what LMDB restored.
  * So before anything else is written, the page becomes a durable copy of the newest one, with the previous transaction

@@ -73,8 +73,14 @@ static int check_rest(struct lmdb *l, const struct backend_rows *rows, const ato
 {
     const struct backend_lmdb_config config = {
         .path = l->path, .beside_others = true, .rows = rows, .give_up = give_up};
-    int error = atomic_load(&l->unchecked) ? lmdb_check_file(l->lock_fd, &config, check) : 0;
+    if (!atomic_load(&l->unchecked)) {
+        return 0;
+    }
+    int error = lmdb_check_file(l->lock_fd, &config, check);
     if (error == 0) {
+        l->record_bytes = check->record_bytes;
+        l->records_counted = true;
+        (void)lmdb_measure(l); /* without a free reader slot, the estimate stays until the next commit */
         atomic_store(&l->unchecked, false);
     }
     return error;

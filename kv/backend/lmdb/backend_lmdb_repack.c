@@ -201,7 +201,7 @@ static int rewrite(struct slice *s)
         mdb_txn_abort(txn);
         return lmdb_commit_failed(s->l, rc, "repack");
     }
-    return lmdb_txn_finish(s->l, txn);
+    return lmdb_txn_finish(s->l, txn, s->l->record_bytes);
 }
 
 int lmdb_repack(struct backend *b, size_t budget_bytes, struct buffer *cursor)

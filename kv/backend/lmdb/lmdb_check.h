@@ -45,11 +45,12 @@ struct lmdb_check {
     char reason[128]; /* empty if the file is intact */
     uint32_t page_bytes;
     uint64_t file_bytes;
-    uint64_t txn;        /* number of the newest commit */
-    uint64_t pages;      /* up to the highest page ever used, including the meta pages */
-    uint64_t free_pages; /* included in `pages` */
-    uint64_t rows;       /* in all named tables */
-    bool failed_write;   /* the older meta page has the remains of a later commit that failed */
+    uint64_t txn;          /* number of the newest commit */
+    uint64_t pages;        /* up to the highest page ever used, including the meta pages */
+    uint64_t free_pages;   /* included in `pages` */
+    uint64_t rows;         /* in all named tables */
+    uint64_t record_bytes; /* lmdb_check_file only: lmdb_record_bytes of the verified records of table `key` */
+    bool failed_write;     /* the older meta page has the remains of a later commit that failed */
     struct lmdb_left left;
 };
 

@@ -31,6 +31,7 @@ type bed struct {
 	kedge, beside  string
 	etcd, official string
 	folder         string
+	flags          []string // added for each member
 }
 
 // newBed also lets tests run side by side: most of the time they wait for elections.
@@ -79,7 +80,7 @@ func (b *bed) kedgeutl(arguments ...string) string {
 
 func (b *bed) cluster(programs ...string) *cluster.Cluster {
 	b.t.Helper()
-	c, err := cluster.New(b.ctx, cluster.Options{Parent: b.folder, Programs: programs, Flags: []string{"--snapshot-count=60"}})
+	c, err := cluster.New(b.ctx, cluster.Options{Parent: b.folder, Programs: programs, Flags: append([]string{"--snapshot-count=60"}, b.flags...)})
 	b.check(err)
 	b.t.Cleanup(c.Close)
 	return c

@@ -482,7 +482,7 @@ static void test_a_write_that_exceeds_the_quota_after_admission_raises_it_too(vo
     core_fixture_close(&bed);
 }
 
-static void test_free_space_takes_the_file_only_a_little_over_the_quota(void **state)
+static void test_writes_use_free_space_until_the_data_reaches_the_quota(void **state)
 {
     (void)state;
     struct core_fixture bed = {.quota_bytes = 4000000};
@@ -497,7 +497,9 @@ static void test_free_space_takes_the_file_only_a_little_over_the_quota(void **s
     core_fixture_advance(&bed, 5000); /* the fixture's store keeps its size */
     assert_int_equal(core_fixture_put_bytes(&bed, &request, "k", 1000000), 0);
     core_fixture_advance(&bed, 200);
-    assert_int_equal(core_fixture_put_bytes(&bed, &request, "k", 1300000), ERR_NO_SPACE);
+    assert_int_equal(core_fixture_put_bytes(&bed, &request, "k", 1300000), 0);
+    core_fixture_advance(&bed, 200);
+    assert_int_equal(core_fixture_put_bytes(&bed, &request, "k", 500000), ERR_NO_SPACE);
     core_fixture_run(&bed);
     assert_true(kv_alarm(bed.kv, NOSPACE));
     core_fixture_close(&bed);
@@ -555,7 +557,7 @@ int main(void)
         cmocka_unit_test(test_a_compaction_that_frees_nothing_starts_no_defragmentation),
         cmocka_unit_test(test_a_refused_write_raises_the_alarm_although_the_file_has_free_space),
         cmocka_unit_test(test_a_write_that_exceeds_the_quota_after_admission_raises_it_too),
-        cmocka_unit_test(test_free_space_takes_the_file_only_a_little_over_the_quota),
+        cmocka_unit_test(test_writes_use_free_space_until_the_data_reaches_the_quota),
         cmocka_unit_test(test_over_quota_is_said_before_too_large),
         cmocka_unit_test(test_deletes_leave_room_for_what_makes_more),
     };
