@@ -219,28 +219,13 @@ static int open_locked(const struct backend_lmdb_config *config, int *fd, char *
 
 /* --- opening ------------------------------------------------------------------------------------------------------ */
 
-/* Finds the map's address from a record of table `kedge`, whose root page is its only leaf. */
-static int find_map(struct lmdb *l, MDB_txn *txn, const void *row)
-{
-    enum { MAIN_TABLE = 1, ROOT_AT = 40 };
-    struct bytes name = bytes_str(backend_table_name(BACKEND_KEDGE));
-    MDB_val k = lmdb_val(name), record;
-    uint64_t root;
-    int rc = mdb_get(txn, MAIN_TABLE, &k, &record);
-    if (rc == 0) {
-        memcpy(&root, (const uint8_t *)record.mv_data + ROOT_AT, sizeof root);
-        rc = lmdb_env_find_map(l, root, row);
-    }
-    return rc;
-}
-
 static int read_format(struct lmdb *l, MDB_txn *txn, char **reason)
 {
     struct bytes key = bytes_str(FORMAT_KEY), value;
     MDB_val k = lmdb_val(key), v;
     int rc = tables_open(l, txn, 0);
     rc = rc != 0 ? rc : mdb_get(txn, l->tables[BACKEND_KEDGE], &k, &v);
-    rc = rc != 0 ? rc : find_map(l, txn, v.mv_data);
+    rc = rc != 0 ? rc : lmdb_env_find_map(l, txn);
     if (rc != 0) {
         return lmdb_refuse(reason, ERR_CORRUPT_DATA, "%s: offset 0: not a kedge store: %s", l->path, mdb_strerror(rc));
     }

@@ -111,7 +111,7 @@ uint64_t lmdb_env_limit(const struct lmdb *l)
 
 /* LMDB does not report its map's address. A file from another machine may have larger pages than this one, so they need
  * not be aligned to their size in memory. So search backwards from the record for the page header that the file has. */
-int lmdb_env_find_map(struct lmdb *l, uint64_t page, const void *row)
+static int map_from_record(struct lmdb *l, uint64_t page, const void *row)
 {
     enum { HEAD = 16, MACHINE_PAGE = 4096 /* the smallest system page size */ };
     uint8_t head[HEAD];
@@ -128,4 +128,50 @@ int lmdb_env_find_map(struct lmdb *l, uint64_t page, const void *row)
         }
     }
     return MDB_CORRUPTED;
+}
+
+/* Replaces the number of a branch page with that of its first child. lmdb_check_impl.h describes the layout. */
+static int first_child(const struct lmdb *l, uint64_t *page)
+{
+    enum { SLOTS_AT = 16 };
+    const uint64_t at = *page * l->page_bytes;
+    uint16_t slot, child[3];
+    if (pread(l->lock_fd, &slot, sizeof slot, (off_t)(at + SLOTS_AT)) != sizeof slot ||
+        pread(l->lock_fd, child, sizeof child, (off_t)(at + slot)) != sizeof child) {
+        return EIO;
+    }
+    *page = child[0] | (uint64_t)child[1] << 16 | (uint64_t)child[2] << 32;
+    return 0;
+}
+
+static int first_leaf(const struct lmdb *l, MDB_txn *txn, enum backend_table table, uint64_t *page)
+{
+    enum { MAIN_TABLE = 1, DEPTH_AT = 6, ROOT_AT = 40 };
+    MDB_val name = lmdb_val(bytes_str(backend_table_name(table))), record;
+    int rc = mdb_get(txn, MAIN_TABLE, &name, &record);
+    if (rc != 0) {
+        return rc;
+    }
+    uint16_t depth;
+    memcpy(&depth, (const uint8_t *)record.mv_data + DEPTH_AT, sizeof depth);
+    memcpy(page, (const uint8_t *)record.mv_data + ROOT_AT, sizeof *page);
+    for (; depth > 1 && rc == 0; depth--) {
+        rc = first_child(l, page);
+    }
+    return rc;
+}
+
+int lmdb_env_find_map(struct lmdb *l, MDB_txn *txn)
+{
+    MDB_cursor *cursor;
+    MDB_val key, value;
+    uint64_t page;
+    int rc = mdb_cursor_open(txn, l->tables[BACKEND_KEDGE], &cursor);
+    if (rc != 0) {
+        return rc;
+    }
+    rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
+    mdb_cursor_close(cursor);
+    rc = rc != 0 ? rc : first_leaf(l, txn, BACKEND_KEDGE, &page);
+    return rc != 0 ? rc : map_from_record(l, page, key.mv_data);
 }

@@ -121,8 +121,8 @@ int lmdb_measure(struct lmdb *l);
 int lmdb_env_open(struct lmdb *l, const struct backend_lmdb_config *config);
 /* Computes backend_stats.limit_bytes. */
 uint64_t lmdb_env_limit(const struct lmdb *l);
-/* Sets l->map and l->guard, given the address of a record and the number of its page. 0 or an LMDB result. */
-int lmdb_env_find_map(struct lmdb *l, uint64_t page, const void *row);
+/* Sets l->map and l->guard. Table `kedge` must be open and not empty. 0 or an LMDB result. */
+int lmdb_env_find_map(struct lmdb *l, MDB_txn *txn);
 
 /* The file offset of the page that contains this mapped address. Never 0 for a record: page 0 is a meta page. */
 static inline size_t lmdb_page_at(const struct lmdb *l, const void *p)

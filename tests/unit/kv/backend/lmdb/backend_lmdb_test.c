@@ -65,6 +65,26 @@ static void test_a_second_open_is_refused_while_the_first_lasts(void **state)
     backend_close(b);
 }
 
+/* The timeline grows by a record like these every few minutes. In the end, the tree has three levels. */
+static void test_a_file_opens_however_large_table_kedge_is(void **state)
+{
+    enum { MOST = 2048 };
+    static uint8_t value[800], keys[MOST][9];
+    static struct backend_op ops[MOST];
+    for (size_t i = 0; i < MOST; i++) {
+        keys[i][0] = 't';
+        put_be64(keys[i] + 1, i);
+        ops[i] = (struct backend_op){BACKEND_PUT, BACKEND_KEDGE, bytes_of(keys[i], 9), bytes_of(value, sizeof value)};
+    }
+    struct backend *b = lmdb_fixture_open(*state, 16 << 20);
+    for (size_t count = 2; count <= MOST; count *= 4) {
+        assert_int_equal(backend_commit(b, &(struct backend_batch){.ops = ops, .count = count}), 0);
+        backend_close(b);
+        b = lmdb_fixture_open(*state, 16 << 20);
+    }
+    backend_close(b);
+}
+
 static void test_a_second_process_is_refused(void **state)
 {
     struct lmdb_fixture *f = *state;
@@ -637,6 +657,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, lmdb_fixture_setup, lmdb_fixture_teardown)
         TEST(test_a_second_open_is_refused_while_the_first_lasts),
+        TEST(test_a_file_opens_however_large_table_kedge_is),
         TEST(test_a_second_process_is_refused),
         TEST(test_read_only_opens_may_share_and_never_create),
         TEST(test_a_read_only_open_writes_nothing_beside_the_file),
