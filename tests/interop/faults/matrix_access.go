@@ -47,7 +47,7 @@ var (
 )
 
 // librariesWeight is high because each trial starts a JVM, Node.js and Python.
-const librariesWeight = 3
+const librariesWeight = 4
 
 // clientCells returns the cells that match, out of the full product or out of a set that covers every pair of values.
 func clientCells(pattern *regexp.Regexp, product bool) []cell {

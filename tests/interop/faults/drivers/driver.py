@@ -46,20 +46,23 @@ class Driver:
                 return
 
     async def keep(self, call: str, key: str, ttl: str) -> None:
-        """Like Python's etcd libraries, opens a stream for each renewal."""
+        """Like Python's etcd libraries, opens a stream for each renewal. etcd's gRPC proxy cancels a half-closed one."""
         leases, interval = rpc.LeaseStub(self.channel), int(ttl) / 3
         lease = await leases.LeaseGrant(rpc.LeaseGrantRequest(TTL=int(ttl)))
         await self.kv.Put(rpc.PutRequest(key=key.encode(), lease=lease.ID))
         while True:
             pause = 0.5
+            stream = leases.LeaseKeepAlive(timeout=interval)
             try:
-                async for response in leases.LeaseKeepAlive([rpc.LeaseKeepAliveRequest(ID=lease.ID)], timeout=interval):
+                await stream.write(rpc.LeaseKeepAliveRequest(ID=lease.ID))
+                if response := await stream.read():
                     if response.TTL <= 0:
                         return
                     reply(call, "result", response.header.member_id, response.TTL)
                     pause = interval
-            except grpc.aio.AioRpcError as error:
-                print("renewal:", error.details(), file=sys.stderr)
+            except (grpc.aio.AioRpcError, asyncio.InvalidStateError) as error:
+                print("renewal:", error, file=sys.stderr)
+            stream.cancel()
             await asyncio.sleep(pause)
 
     async def run(self, call: str, operation: str, *arguments: str) -> None:
