@@ -93,6 +93,11 @@ uint64_t core_cluster_id(const struct core *core)
     return core->config.cluster_id;
 }
 
+uint32_t core_request_timeout_ms(const struct core *core)
+{
+    return core->config.request_timeout_ms;
+}
+
 bool core_has_leader(const struct core *core)
 {
     return core->leader != RAFT_NONE && core_refusal(core) == 0;

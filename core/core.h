@@ -379,6 +379,7 @@ bool core_has_leader(const struct core *core); /* also false while core_refusal 
  * clients use another member: ERR_MEMBER_FULL, ERR_MEMBER_STALLED or ERR_MEMBER_FILES_MISSING (core/serving.c). A
  * proposal that ends with one of these has reached no log. */
 int core_refusal(const struct core *core);
+uint32_t core_request_timeout_ms(const struct core *core);
 /* Reports whether the WAL or the database is no longer at its path. While one is missing, the member accepts no writes
  * and takes no part in Raft. If it is the only voter, it still serves reads and logins, for a snapshot. */
 void core_set_files_missing(struct core *core, bool missing);

@@ -2,14 +2,13 @@
 #include "grpc/call.h"
 #include "base/check.h"
 #include "base/pb/pb.h"
-#include "grpc/redirect.h"
 #include <stdarg.h>
 #include <stdio.h>
 
 struct bytes call_agent(const struct call *call)
 {
     enum { SHOWN = 128 };
-    struct bytes agent = call_metadata(call, "user-agent");
+    struct bytes agent = call->forwarded ? call->forwarded_agent : call_metadata(call, "user-agent");
     agent.len = agent.len < SHOWN ? agent.len : SHOWN;
     return agent;
 }
@@ -68,9 +67,16 @@ void call_finish(struct call *call, enum grpc_code code, const char *text)
 void call_fail(struct call *call, int error)
 {
     CHECK(error != 0, "a call fails with no error");
-    bool redirects = call->redirects != NULL && error_is_refusal(error);
-    call->ops->finish(call, error_code(error),
-                      redirects ? redirect_text(call->redirects, call, error) : error_text(error));
+    if (call->refuser != NULL && error_is_refusal(error)) {
+        call->refuser->refuse(call->refuser, call, error);
+    } else {
+        call->ops->finish(call, error_code(error), error_text(error));
+    }
+}
+
+void call_ask_to_reconnect(struct call *call)
+{
+    call->ops->ask_to_reconnect(call);
 }
 
 void call_fail_text(struct call *call, enum grpc_code code, const char *format, ...)

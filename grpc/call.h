@@ -92,7 +92,11 @@ struct call_handler {
 
 struct call_ops; /* what a transport implements; at the end of this file */
 struct call_counts;
-struct redirects;
+
+/* Takes over a call that call_fail ends because this member cannot serve (error_is_refusal). */
+struct call_refuser {
+    void (*refuse)(struct call_refuser *refuser, struct call *call, int error);
+};
 
 struct call {
     const struct call_ops *ops;
@@ -121,12 +125,14 @@ struct call {
     /* Set by the transport. Calls with the same number came on the same connection with the same metadata. 0 =
      * unknown. */
     uint64_t alike;
+    bool forwarded;               /* it came through the peer port (server_accept_peer) */
+    struct bytes forwarded_agent; /* the user agent of its real client */
 
     /* Owned by the service: */
     const struct call_handler *handler;
     void *state;
-    struct redirects *redirects; /* for call_fail (grpc/redirect.h); NULL = never redirect the client */
-    struct list node;            /* for the service's own queues; the transport only initializes it */
+    struct call_refuser *refuser; /* may be NULL */
+    struct list node;             /* for the service's own queues; the transport only initializes it */
 };
 
 /* An index below `slots` for caching data about the call's client. It is derived from the memory address of the peer
@@ -185,6 +191,10 @@ void call_fail(struct call *call, int error); /* with the error's gRPC code and 
 void call_fail_text(struct call *call, enum grpc_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* Closes the client's connection once its calls have ended, so that a load balancer can choose another server. Call it
+ * before ending the call. */
+void call_ask_to_reconnect(struct call *call);
+
 /* --- streams ------------------------------------------------------------------------------------------------------ */
 
 /* A part of an outgoing message. If it has an owner, the transport may take a reference instead of copying the bytes.
@@ -234,6 +244,7 @@ struct call_ops {
     void (*hold)(struct call *call);
     void (*resume)(struct call *call);
     void (*wait)(struct call *call); /* NULL if the transport has no admission limit */
+    void (*ask_to_reconnect)(struct call *call);
 };
 
 /* Inline, so that the length of a constant name is computed at compile time. Every call does several lookups. */

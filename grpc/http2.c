@@ -15,7 +15,8 @@
 #define CONTINUATIONS 16
 #define MAX_PING_STRIKES 2                          /* as in grpc-go */
 #define IDLE_PING_MS ((uint64_t)2 * 60 * 60 * 1000) /* minimum ping interval while no stream is open */
-#define DRAIN_MS 1000                               /* wait for the ack of the ping after the first GOAWAY */
+#define RECONNECT_AGE_MS 3000 /* a client without another address would reconnect for every call */
+#define DRAIN_MS 1000         /* wait for the ack of the ping after the first GOAWAY */
 
 static const uint8_t keepalive_ping[8] = "kdgalive";
 static const uint8_t drain_ping[8] = {1, 6, 1, 8, 0, 3, 3, 9}; /* the payload that grpc-go uses */
@@ -126,9 +127,15 @@ static void ping_answered(struct http2 *h, const uint8_t *data)
 
 /* --- nghttp2's callbacks ------------------------------------------------------------------------------------------ */
 
-static uint32_t stream_limit(const struct server *server)
+/* A member forwards the calls of all its clients over one connection, and has applied the limit to each client. */
+static uint32_t configured_streams(const struct http2 *h)
 {
-    uint32_t limit = server->options.max_concurrent_streams;
+    return h->speech == HTTP2_FORWARDED_CALLS ? UINT32_MAX : h->server->options.max_concurrent_streams;
+}
+
+static uint32_t stream_limit(const struct http2 *h)
+{
+    uint32_t limit = configured_streams(h);
     return limit < HTTP2_STREAM_CEILING ? limit : HTTP2_STREAM_CEILING;
 }
 
@@ -140,7 +147,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     if (frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
         return 0;
     }
-    if (h->stream_count >= stream_limit(h->server) || h->answering >= HTTP2_ANSWERS) {
+    if (h->stream_count >= stream_limit(h) || h->answering >= HTTP2_ANSWERS) {
         nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_REFUSED_STREAM);
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
@@ -392,9 +399,8 @@ static void send_settings(struct http2 *h)
 {
     nghttp2_settings_entry settings[2] = {{NGHTTP2_SETTINGS_MAX_FRAME_SIZE, 16384}};
     size_t n = 1;
-    if (h->server->options.max_concurrent_streams != UINT32_MAX) {
-        settings[n++] = (nghttp2_settings_entry){NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
-                                                 h->server->options.max_concurrent_streams};
+    if (configured_streams(h) != UINT32_MAX) {
+        settings[n++] = (nghttp2_settings_entry){NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, configured_streams(h)};
     }
     nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, settings, n);
     nghttp2_session_set_local_window_size(h->session, NGHTTP2_FLAG_NONE, 0, HTTP2_CONNECTION_WINDOW);
@@ -407,7 +413,7 @@ void http2_accept(struct server *server, struct connection *connection, enum htt
     h->speech = speech;
     h->server = server;
     h->connection = connection;
-    h->last_read_ms = loop_now_ms(server->loop);
+    h->opened_ms = h->last_read_ms = loop_now_ms(server->loop);
     h->timer.fire = on_timer;
     list_init(&h->streams);
     list_push_back(&server->sessions, &h->node);
@@ -431,15 +437,29 @@ void http2_cut_streams(struct http2 *h, bool (*chosen)(const struct call *call),
     http2_flush(h);
 }
 
+static void begin_goaway(struct http2 *h)
+{
+    if (!h->draining) {
+        h->draining = true;
+        nghttp2_submit_shutdown_notice(h->session);
+        nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, drain_ping);
+        set_timer(h);
+    }
+    http2_flush(h);
+}
+
+void http2_ask_to_reconnect(struct http2 *h)
+{
+    if (now_ms(h) >= h->opened_ms + RECONNECT_AGE_MS) {
+        begin_goaway(h);
+    }
+}
+
 void http2_drain(struct http2 *h)
 {
-    h->draining = true;
-    nghttp2_submit_shutdown_notice(h->session);
-    nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, drain_ping);
+    begin_goaway(h);
     list_each(node, &h->streams) /* after GOAWAY, so that clients do not retry on this connection */
     {
         stream_stop(container_of(node, struct stream, node));
     }
-    set_timer(h);
-    http2_flush(h);
 }

@@ -20,7 +20,9 @@ struct port {
 
 /* A connection whose protocol is not known yet. */
 struct sniff {
-    struct port *port;
+    struct server *server;
+    enum server_protocols protocols;
+    const struct http1_options *peer_pages; /* NULL unless it came through the peer port */
     struct connection *connection;
     struct loop_timer timer;
     uint8_t first[PREFACE_BYTES];
@@ -51,32 +53,35 @@ static size_t sniff_produce(struct connection *connection, uint8_t *out, size_t 
     return 0;
 }
 
-static enum http2_speech speech_of(const struct port *port, const struct connection *connection)
+static enum http2_speech speech_of(const struct sniff *sniff)
 {
-    return !connection->secure || port->protocols == SERVER_GRPC_ONLY ? HTTP2_CALLS
-           : port->protocols == SERVER_HTTP_ONLY                      ? HTTP2_PAGES
-                                                                      : HTTP2_CALLS_AND_PAGES;
+    return sniff->peer_pages != NULL                                            ? HTTP2_FORWARDED_CALLS
+           : !sniff->connection->secure || sniff->protocols == SERVER_GRPC_ONLY ? HTTP2_CALLS
+           : sniff->protocols == SERVER_HTTP_ONLY                               ? HTTP2_PAGES
+                                                                                : HTTP2_CALLS_AND_PAGES;
 }
 
 static void chosen(struct sniff *sniff, bool is_http2, struct bytes in)
 {
     struct connection *connection = sniff->connection;
-    struct port *port = sniff->port;
-    enum http2_speech speech = speech_of(port, connection);
+    struct server *server = sniff->server;
+    const struct http1_options *pages = sniff->peer_pages != NULL ? sniff->peer_pages : &server->http1;
+    enum http2_speech speech = speech_of(sniff);
     struct buffer all = {0};
     if (sniff->len > 0) {
         buffer_append(&all, sniff->first, sniff->len);
         buffer_append(&all, in.data, in.len);
         in = buffer_bytes(&all);
     }
-    if (is_http2 ? port->protocols == SERVER_HTTP_ONLY && speech == HTTP2_CALLS : port->protocols == SERVER_GRPC_ONLY) {
+    if (is_http2 ? sniff->protocols == SERVER_HTTP_ONLY && speech == HTTP2_CALLS
+                 : sniff->protocols == SERVER_GRPC_ONLY) {
         connection_close(connection);
     } else {
         sniff_free(sniff);
         if (is_http2) {
-            http2_accept(port->server, connection, speech, in);
+            http2_accept(server, connection, speech, in);
         } else {
-            http1_serve(connection, &port->server->http1, in);
+            http1_serve(connection, pages, in);
         }
     }
     buffer_free(&all);
@@ -103,15 +108,29 @@ static const struct connection_protocol sniff_protocol = {
     .on_close = sniff_closed,
 };
 
-static void begin_sniff(struct port *port, struct connection *connection, struct bytes already_read)
+static struct sniff *sniff_new(struct server *server, struct connection *connection)
 {
     struct sniff *sniff = mem_zalloc(sizeof *sniff);
-    sniff->port = port;
+    sniff->server = server;
     sniff->connection = connection;
     sniff->timer.fire = sniff_late;
-    struct server *server = port->server;
     loop_timer_set(server->loop, &sniff->timer, loop_now_ms(server->loop) + server->http1.header_timeout_ms);
+    return sniff;
+}
+
+static void begin_sniff(struct port *port, struct connection *connection, struct bytes already_read)
+{
+    struct sniff *sniff = sniff_new(port->server, connection);
+    sniff->protocols = port->protocols;
     connection_switch(connection, &sniff_protocol, sniff, already_read);
+}
+
+void server_accept_peer(struct server *server, struct connection *connection, const struct http1_options *pages)
+{
+    struct sniff *sniff = sniff_new(server, connection);
+    sniff->protocols = SERVER_BOTH;
+    sniff->peer_pages = pages;
+    connection_switch(connection, &sniff_protocol, sniff, (struct bytes){0});
 }
 
 /* --- connections that wait for server_start ----------------------------------------------------------------------- */
@@ -336,7 +355,7 @@ void server_start(struct server *server)
 
 void server_session_gone(struct server *server)
 {
-    if (!server->stopping || !list_empty(&server->ports) || server->on_stopped == NULL) {
+    if (!server->stopping || !list_empty(&server->ports) || server->session_count > 0 || server->on_stopped == NULL) {
         return;
     }
     void (*on_stopped)(void *owner) = server->on_stopped;
@@ -347,6 +366,9 @@ void server_session_gone(struct server *server)
 
 static void close_connections(struct server *server, bool all)
 {
+    while (all && !list_empty(&server->sessions)) { /* those of the peer port belong to no port here */
+        connection_close(list_first(&server->sessions, struct http2, node)->connection);
+    }
     list_each(node, &server->ports)
     {
         struct port *port = container_of(node, struct port, node);

@@ -71,6 +71,9 @@ void server_start(struct server *server);
 /* Before server_start: accepts connections, but serves only those of grpc/status_client.h. The others get no response
  * until server_start. */
 void server_accept_status_clients(struct server *server);
+/* Serves a connection of the peer port: HTTP/1 with `pages`, or gRPC calls that have call.forwarded set. The
+ * interceptor must check who sent those. */
+void server_accept_peer(struct server *server, struct connection *connection, const struct http1_options *pages);
 
 /* Stops gracefully: closes the listeners and sends GOAWAY on each connection. Long-lived streams (watches, keepalives)
  * fail with ERR_STOPPED right after their queued messages. Other calls get grace_ms to finish; then their connections

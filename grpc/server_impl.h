@@ -77,7 +77,7 @@ struct server {
 };
 
 /* What a connection serves: gRPC calls, plain HTTP requests ("pages"), or both. As in Go's net/http, pages need TLS. */
-enum http2_speech { HTTP2_CALLS, HTTP2_CALLS_AND_PAGES, HTTP2_PAGES };
+enum http2_speech { HTTP2_CALLS, HTTP2_CALLS_AND_PAGES, HTTP2_PAGES, HTTP2_FORWARDED_CALLS };
 
 /* A header as nghttp2 delivers it: its reference-counted buffers, and their contents. */
 struct http2_header {
@@ -115,7 +115,7 @@ struct http2 {
     uint64_t alike;          /* call.alike of the last call; 0 if the metadata has changed since */
     uint8_t metadata_places; /* bit i is set if known[i] was metadata of the last call */
     struct loop_timer timer;
-    uint64_t last_read_ms;
+    uint64_t opened_ms, last_read_ms;
     uint64_t ping_deadline_ms; /* 0 = no keepalive ping is outstanding */
     uint64_t last_ping_ms;     /* when the client last sent a ping */
     bool pinged;               /* last_ping_ms is set */
@@ -208,6 +208,7 @@ void server_session_gone(struct server *server);
 void http2_accept(struct server *server, struct connection *connection, enum http2_speech speech,
                   struct bytes already_read);
 void http2_drain(struct http2 *http2); /* sends GOAWAY, and closes after the last stream */
+void http2_ask_to_reconnect(struct http2 *http2);
 void http2_cut_streams(struct http2 *http2, bool (*chosen)(const struct call *call), int error);
 void http2_flush(struct http2 *http2);
 void http2_globals(struct server *server);

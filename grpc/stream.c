@@ -74,6 +74,7 @@ struct stream *stream_new(struct http2 *h, int32_t id)
     s->call.ops = &stream_ops;
     s->call.peer = h->connection->peer;
     s->call.common_name = h->connection->common_name;
+    s->call.forwarded = h->speech == HTTP2_FORWARDED_CALLS;
     s->call.deadline_ms = CALL_NO_DEADLINE;
     s->call.lane = CALL_NORMAL;
     s->reader.limit = h->server->options.max_receive_bytes;

@@ -457,7 +457,13 @@ static struct bytes metadata(const struct call *call, struct bytes name)
     return (struct bytes){0};
 }
 
+static void ask_to_reconnect(struct call *call)
+{
+    http2_ask_to_reconnect(of(call)->http2);
+}
+
 const struct call_ops stream_ops = {
+    .ask_to_reconnect = ask_to_reconnect,
     .metadata = metadata,
     .reply = reply,
     .reply_encoded = reply_encoded,

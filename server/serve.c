@@ -110,6 +110,7 @@ static void clients_stopped(void *owner)
     for (size_t i = 0; i < serving->port_count; i++) {
         close_port(&serving->ports[i]);
     }
+    forwarding_close(&serving->forwarding);
     status_page_stop(&serving->status);
     peer_service_stop(&serving->peer_service);
     scrub_stop(&serving->scrub);
@@ -133,6 +134,7 @@ static void stop_clients(void *owner)
 {
     struct serving *serving = owner;
     services_stop(&serving->services);
+    forwarding_stop(&serving->forwarding);
     server_stop(serving->server, STOP_GRACE_MS, clients_stopped, serving);
 }
 
@@ -322,6 +324,7 @@ static void open_client_ports(struct serving *serving)
     serving->core_timer.fire = core_due;
     loop_hook_add(&serving->loop, &serving->core_hook);
     services_register(&serving->services, serving->server);
+    forwarding_start(&serving->forwarding, &serving->services, &serving->peers, serving->certificates.clients != NULL);
     metrics_endpoint_init(&serving->metrics);
     backup_start(&serving->backup, &serving->member, &serving->services);
     metrics_endpoint_add(&serving->metrics, &serving->backup.metrics);

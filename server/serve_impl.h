@@ -15,6 +15,7 @@
 #include "server/cluster/leadership.h"
 #include "server/cluster/peers.h"
 #include "server/cluster/stop_notice.h"
+#include "server/forward/forwarding.h"
 #include "server/member.h"
 #include "server/migrate/etcd_readable.h"
 #include "server/repair/peer_service.h"
@@ -28,6 +29,7 @@
 #include "server/security/certificates.h"
 
 struct http_port {
+    struct serving *serving;
     struct listener listener;
     struct pages pages;
     struct http1_options options;
@@ -42,6 +44,7 @@ struct serving {
     struct readable readable;
     struct server *server;
     struct services services;
+    struct forwarding forwarding;
     struct pages client_pages;
     struct gateway gateway;
     struct peers peers;

@@ -9,7 +9,13 @@
 static void accept_http(struct listener *listener, struct connection *connection)
 {
     struct http_port *port = listener->owner;
-    http1_serve(connection, &port->options, (struct bytes){0});
+    struct serving *serving = port->serving;
+    if (port->pages.port == PORT_PEER && !serving->services.stopping &&
+        forward_permits_any(&serving->forwarding.permits)) {
+        server_accept_peer(serving->server, connection, &port->options);
+    } else {
+        http1_serve(connection, &port->options, (struct bytes){0});
+    }
 }
 
 static int url_port(const struct url *url)
@@ -36,6 +42,7 @@ static struct pages pages_of(struct serving *serving, enum access_port port)
                           .status = &serving->status,
                           .backup = {backup_handle_peer_request, &serving->backup},
                           .repair = {peer_service_handle, &serving->peer_service},
+                          .forward = {forwarding_handle_peer_request, &serving->forwarding},
                           .raft = {peer_handle, serving->peers.transport},
                           .raft_take = {peer_take, serving->peers.transport}};
 }
@@ -44,6 +51,7 @@ static void open_http_port(struct serving *serving, const struct url *url, enum 
 {
     struct http_port *port = &serving->ports[serving->port_count++];
     char reason[256];
+    port->serving = serving;
     port->pages = pages_of(serving, kind);
     port->options = (struct http1_options){
         .handle = endpoints_handle, .owner = &port->pages, .take = endpoints_take, .take_owner = &port->pages};

@@ -19,7 +19,7 @@ static const char *skip_prefix(const char *text, const char *prefix)
     return strncmp(text, prefix, len) == 0 ? text + len : NULL;
 }
 
-static bool uses_tls(const char *endpoint, bool tls_always)
+bool client_uses_tls(const char *endpoint, bool tls_always)
 {
     return skip_prefix(endpoint, "https://") != NULL || skip_prefix(endpoint, "unixs:") != NULL ||
            (tls_always && skip_prefix(endpoint, "http://") == NULL);
@@ -32,15 +32,15 @@ bool client_may_use(const struct client_options *options, const char *endpoint)
         if (strcmp(*named, endpoint) == 0) {
             return true;
         }
-        meant_for_tls = meant_for_tls || uses_tls(*named, options->tls_always);
+        meant_for_tls = meant_for_tls || client_uses_tls(*named, options->tls_always);
     }
-    return !meant_for_tls || uses_tls(endpoint, options->tls_always);
+    return !meant_for_tls || client_uses_tls(endpoint, options->tls_always);
 }
 
 static void parse_endpoint(const char *text, const char *authority, bool tls_always, struct client_endpoint *out)
 {
     const char *rest;
-    out->tls = uses_tls(text, tls_always);
+    out->tls = client_uses_tls(text, tls_always);
     if ((rest = skip_prefix(text, "unix:")) != NULL || (rest = skip_prefix(text, "unixs:")) != NULL) {
         rest += strncmp(rest, "//", 2) == 0 ? 2 : 0;
         out->host = mem_strdup(rest);
@@ -456,6 +456,11 @@ void *client_call_state(const struct client_call *call)
 const char *client_call_endpoint(const struct client_call *call)
 {
     return call->link == NULL ? NULL : call->link->endpoint->name;
+}
+
+bool client_call_may_have_run(const struct client_call *call)
+{
+    return call->may_have_run;
 }
 
 static void free_call(struct client_call *call)

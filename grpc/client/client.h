@@ -86,6 +86,7 @@ static inline uint64_t client_ping_ms(uint64_t wanted_ms)
     return wanted_ms == 0 || wanted_ms > LEAST_MS ? wanted_ms : LEAST_MS;
 }
 
+bool client_uses_tls(const char *endpoint, bool tls_always);
 /* False if the endpoint would get credentials in plain text that were meant for TLS: it has no TLS, it is not in
  * credentials_for, and an endpoint there has TLS. A client never connects to such an endpoint. */
 bool client_may_use(const struct client_options *options, const char *endpoint);
@@ -144,6 +145,8 @@ struct client_call *client_open(struct client *client, const char *path, const s
 void *client_call_state(const struct client_call *call);
 /* The call's endpoint, in client_connected's format. NULL if the call waits for a connection or has lost it. */
 const char *client_call_endpoint(const struct client_call *call);
+/* For on_end. False if the call never got a connection, or the server refused its stream. */
+bool client_call_may_have_run(const struct client_call *call);
 void client_send(struct client_call *call, struct bytes message); /* copied */
 void client_send_message(struct client_call *call, const ProtobufCMessage *message);
 bool client_writable(const struct client_call *call); /* false above 256 KiB queued */

@@ -113,6 +113,7 @@ struct client_call {
     /* A copy of the sent messages for a possible retry, kept until the first response arrives. */
     struct buffer sent;
     struct loop_timer retry;
+    bool may_have_run;
     unsigned token_number, learner_refusals, old_auth_refusals;
     bool answered, token_renewed;
     bool over; /* the stream has closed, but the call ends only after its backlog is delivered */

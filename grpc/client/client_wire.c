@@ -88,6 +88,7 @@ static void stream_over(struct client_call *call, uint32_t error_code)
             call, code_of_http(call->http_status),
             arena_printf(&call->arena, "unexpected HTTP status code received from server: %u", call->http_status));
     } else if (error_code == NGHTTP2_REFUSED_STREAM) {
+        call->may_have_run = false;
         client_end(call, GRPC_UNAVAILABLE, "stream terminated by RST_STREAM with error code: REFUSED_STREAM");
     } else if (error_code == NGHTTP2_CANCEL) {
         client_end(call, GRPC_CANCELLED, "stream terminated by RST_STREAM with error code: CANCEL");
@@ -339,6 +340,7 @@ void client_wire_start(struct client_link *link, struct client_call *call)
     n += put_metadata(link->client->metadata, head + n, MOST - n);
     n += put_metadata(call->metadata, head + n, MOST - n);
     call->link = link;
+    call->may_have_run = true;
     nghttp2_data_provider provider = {.source.ptr = call, .read_callback = read_payload};
     call->id = nghttp2_submit_request(link->session, NULL, head, n, &provider, call);
     CHECK(call->id > 0, "request: %s", nghttp2_strerror(call->id));

@@ -345,7 +345,13 @@ static void copy_metadata(struct gateway_call *gateway, const struct http1_reque
     }
 }
 
+static void ask_to_reconnect(struct call *call)
+{
+    http1_last(container_of(call, struct gateway_call, call)->request);
+}
+
 static const struct call_ops gateway_ops = {
+    .ask_to_reconnect = ask_to_reconnect,
     .metadata = metadata,
     .reply = reply,
     .reply_encoded = reply_encoded,

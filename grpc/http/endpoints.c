@@ -173,6 +173,8 @@ static bool serve(struct pages *pages, const struct access_page *page, struct ht
         return delegate(&pages->raft, request);
     case PAGE_REPAIR:
         return delegate(&pages->repair, request);
+    case PAGE_FORWARD:
+        return delegate(&pages->forward, request);
     case PAGE_BACKUP:
         return delegate(&pages->backup, request);
     }

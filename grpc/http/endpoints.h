@@ -24,7 +24,7 @@ struct pages {
     size_t cors_count;
     const char *const *hosts; /* allowed hosts on the client port; "*" or none = all */
     size_t host_count;
-    struct pages_delegate gateway, backup, repair, raft;
+    struct pages_delegate gateway, backup, repair, forward, raft;
     struct pages_delegate raft_take; /* for requests whose bodies are streamed */
 };
 

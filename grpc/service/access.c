@@ -22,8 +22,7 @@ const char *access_token_text(struct call *call)
     return token.data == NULL ? NULL : arena_printf(&call->arena, "%.*s", (int)token.len, (const char *)token.data);
 }
 
-/* The certificate's common name if it identifies the user, which it never does on the gateway. data NULL = none. */
-static struct bytes certificate_name(const struct services *services, const struct call *call)
+struct bytes access_certificate_name(const struct services *services, const struct call *call)
 {
     bool counts = services->client_cert_auth_users && call_metadata(call, "grpcgateway-accept").data == NULL;
     return counts ? call->common_name : (struct bytes){0};
@@ -86,7 +85,7 @@ int access_who(struct services *services, struct call *call, struct auth_who *wh
         return 0;
     }
     if (!is_last_bearer(services, call, auth)) {
-        struct bytes token = token_of(call), name = certificate_name(services, call);
+        struct bytes token = token_of(call), name = access_certificate_name(services, call);
         if (token.data == NULL) {
             return name.data == NULL ? 0 : name_caller(call, name, auth->revision, who);
         }
@@ -313,14 +312,17 @@ static void arrive(struct door *door, struct call *call, const ProtobufCMessage 
 
 static void arrive_unary(void *door, struct call *call, const ProtobufCMessage *request)
 {
-    if (audit_admit(((struct door *)door)->services, call, request)) {
+    struct services *services = ((struct door *)door)->services;
+    if (!services_divert(services, call) && audit_admit(services, call, request)) {
         arrive(door, call, request);
     }
 }
 
 static void arrive_stream(void *door, struct call *call)
 {
-    arrive(door, call, NULL);
+    if (!services_divert(((struct door *)door)->services, call)) {
+        arrive(door, call, NULL);
+    }
 }
 
 void access_route(struct services *services, struct server *server, const struct call_route *routes, size_t count,

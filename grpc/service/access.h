@@ -45,4 +45,7 @@ const char *access_token_text(struct call *call);
 /* The call's last authenticated user, without checking the token again. For calls whose token may have expired. */
 struct auth_who access_known(const struct services *services, const struct call *call);
 
+/* The certificate's common name if it identifies the user, which it never does on the gateway. data NULL = none. */
+struct bytes access_certificate_name(const struct services *services, const struct call *call);
+
 #endif

@@ -135,6 +135,8 @@ static const struct access_page pages[] = {
     {"/kedge/vitals", PORT_PEER, "GET", CALLERS_MEMBERS, NAMES_IF_OPEN, PAGE_VITALS},
     {"/kedge/stopping", PORT_PEER, "POST", CALLERS_MEMBERS, NAMES_NONE, PAGE_RAFT},
     {"/kedge/repair/", PORT_PEER, NULL, CALLERS_CLUSTER, NAMES_NONE, PAGE_REPAIR},
+    {"/kedge/forward/permit", PORT_PEER, "POST", CALLERS_MEMBERS, NAMES_NONE, PAGE_FORWARD},
+    {"/kedge/forward/confirm", PORT_PEER, "POST", CALLERS_MEMBERS, NAMES_NONE, PAGE_FORWARD},
     {"/kedge/backup", PORT_PEER, "POST", CALLERS_MEMBERS, NAMES_NONE, PAGE_BACKUP},
     {"/kedge/backup/request", PORT_PEER, "POST", CALLERS_MEMBERS, NAMES_NONE, PAGE_BACKUP},
 };

@@ -72,6 +72,7 @@ enum access_handler {
     PAGE_VITALS,
     PAGE_BACKUP,
     PAGE_REPAIR,
+    PAGE_FORWARD,
 };
 
 struct access_page {

@@ -1,9 +1,8 @@
 /* Checks that apply to every call, like etcd's interceptors: a learner serves only a few methods, and a call that
- * requires a leader (metadata hasleader) fails without one. A member that cannot serve accepts no watches. */
+ * requires a leader (metadata hasleader) fails without one. */
 #include "grpc/service/services.h"
 
 #include "base/pb/pb.h"
-#include "grpc/service/lock_queue.h"
 #include "grpc/status_client.h"
 
 /* In election timeouts. etcd checks once per timeout and cancels streams at the third check, after two to three. */
@@ -15,32 +14,10 @@ static bool wants_leader(const struct call *call)
     return leader.data != NULL && bytes_equal(leader, bytes_str("true"));
 }
 
-int services_refusal(const struct services *services)
-{
-    int refusal = core_refusal(services->core);
-    /* Without a leader, the other members are no better than one whose disk is full. */
-    return refusal == ERR_MEMBER_FULL && core_raft_status(services->core).leader == RAFT_NONE ? 0 : refusal;
-}
-
 /* etcd's client resumes a watch at another member after a refusal, but abandons it after "no leader". */
 static bool lacks_leader(const struct services *services)
 {
     return !core_has_leader(services->core) && services_refusal(services) == 0;
-}
-
-static bool is_watch(const struct call *call)
-{
-    return strcmp(call->route->path, "/etcdserverpb.Watch/Watch") == 0;
-}
-
-void service_watch_refusal(struct services *services)
-{
-    int before = services->refusal;
-    services->refusal = services_refusal(services);
-    if (before == 0 && services->refusal != 0) {
-        service_watch_fail(services, is_watch, services->refusal);
-        lock_queue_fail_waiters(services, services->refusal);
-    }
 }
 
 static void leaderless_too_long(struct loop_timer *timer)
@@ -70,7 +47,7 @@ void service_watch_leader(struct services *services)
     }
 }
 
-static bool is_learner(const struct services *services)
+bool services_is_learner(const struct services *services)
 {
     const struct kv_member *self = kv_member(core_kv(services->core), core_member_id(services->core));
     return self != NULL && self->learner;
@@ -92,7 +69,7 @@ static bool learner_serves(const struct call *call)
 
 bool services_refuse_learner(struct services *services, const Etcdserverpb__RangeRequest *range)
 {
-    return !range->serializable && is_learner(services);
+    return !range->serializable && services_is_learner(services);
 }
 
 /* The calls that `kedgectl status` needs. For other clients, a learner refuses MemberList, as in etcd. */
@@ -106,13 +83,16 @@ static bool is_status_call(const struct call *call)
 int services_intercept(void *owner, struct call *call)
 {
     struct services *services = owner;
+    if (call->forwarded && !services->forwarder->admit(services->forwarder, call)) {
+        return ERR_NOT_CAPABLE;
+    }
     if (services->starting && !is_status_call(call)) {
         return ERR_NO_LEADER;
     }
     if (kv_cluster_version(core_kv(services->core)) == NULL && !is_status_call(call)) {
         return ERR_NOT_CAPABLE;
     }
-    if (is_learner(services) && !learner_serves(call) && !is_status_call(call)) {
+    if (services_is_learner(services) && !learner_serves(call) && !is_status_call(call)) {
         return ERR_NOT_SUPPORTED_FOR_LEARNER;
     }
     struct bytes version = call_metadata(call, "client-api-version");
@@ -123,6 +103,6 @@ int services_intercept(void *owner, struct call *call)
     if (wants_leader(call) && lacks_leader(services)) {
         return ERR_NO_LEADER;
     }
-    call->redirects = &services->redirects;
-    return services->refusal != 0 && is_watch(call) ? services->refusal : 0;
+    call->refuser = &services->refuser;
+    return 0;
 }

@@ -59,6 +59,7 @@ void services_register(struct services *services, struct server *server)
     write_record_start(services);
     slow_init(&services->slow, services->loop);
     client_counts_init(&services->counts);
+    services->refuser.refuse = services_refuse;
     services->hook.run = run;
     loop_hook_add(services->loop, &services->hook);
     service_kv(services, server);

@@ -18,6 +18,16 @@
 struct range_fetch;
 struct vitals;
 
+/* Passes calls between members while one of them cannot serve (server/forward/). */
+struct services_forwarder {
+    /* False if no other member is known to accept this client's calls, and the search for one is over. */
+    bool (*may_forward)(struct services_forwarder *forwarder, const struct call *call);
+    /* True if it took over the call. `refusal` is the error from the call's service, or 0 for a new call. */
+    bool (*take)(struct services_forwarder *forwarder, struct call *call, int refusal);
+    /* Checks a call from the peer port, and gives it the identity of its real client. */
+    bool (*admit)(struct services_forwarder *forwarder, struct call *call);
+};
+
 struct services {
     struct core *core;
     struct loop *loop;
@@ -29,10 +39,11 @@ struct services {
     bool client_certs_required;  /* some client listener accepts only clients with a certificate */
     struct slow slow;            /* its limits: --warning-apply-duration, --warning-unary-request-duration */
 
-    struct trace trace;          /* zeroed: nothing is traced */
-    struct client_counts counts; /* for the metrics */
-    struct vitals *vitals;       /* for Insight.Vitals and Insight.Scrub; NULL = not collected */
-    struct audit *audit;         /* the audit log; NULL = disabled */
+    struct trace trace;                   /* zeroed: nothing is traced */
+    struct client_counts counts;          /* for the metrics */
+    struct vitals *vitals;                /* for Insight.Vitals and Insight.Scrub; NULL = not collected */
+    struct audit *audit;                  /* the audit log; NULL = disabled */
+    struct services_forwarder *forwarder; /* NULL = nothing is forwarded */
 
     /* private */
     struct server *server;
@@ -47,6 +58,7 @@ struct services {
     struct loop_timer no_leader;      /* runs while there is no leader */
     bool leaderless, long_leaderless; /* there is no leader; there has been none for NO_LEADER_PERIODS */
     int refusal;                      /* services_refusal in the last iteration */
+    struct call_refuser refuser;
     struct redirects redirects;
     bool starting;              /* the member is not ready: only status calls are served */
     bool serving;               /* the status that the health service last reported */
@@ -76,6 +88,7 @@ int services_intercept(void *owner, struct call *call);
 /* Validation that is expensive for a large request, namely a txn's. */
 int services_check(const void *owner, const ProtobufCMessage *request);
 
+bool services_is_learner(const struct services *services);
 /* Returns true if this member is a learner and must refuse the range (ERR_NOT_SUPPORTED_FOR_LEARNER). */
 bool services_refuse_learner(struct services *services, const Etcdserverpb__RangeRequest *range);
 
@@ -113,6 +126,9 @@ void service_watch_leader(struct services *services);
 int services_refusal(const struct services *services);
 /* Called each iteration. Cancels those calls when the member stops serving. */
 void service_watch_refusal(struct services *services);
+/* Returns true if it forwarded or refused a new call, because this member cannot serve. */
+bool services_divert(struct services *services, struct call *call);
+void services_refuse(struct call_refuser *refuser, struct call *call, int error); /* for services.refuser */
 
 /* Embedded in the owner of a watch stream. `ready` signals that there is output; pull it later, not in the callback. */
 struct service_watcher {

@@ -93,10 +93,14 @@ void tokens_tidy(struct tokens *tokens, uint64_t now_ms)
     }
 }
 
-/* A token ends with its entry's unique log index, so it cannot be in the table already. */
+/* A member that has forwarded a login knows its token before it applies the entry. */
 void tokens_assign(struct tokens *tokens, struct bytes text, const char *user, uint64_t now_ms)
 {
-    struct token *token = mem_zalloc(sizeof *token + text.len);
+    struct token *token = find(tokens, text);
+    if (token != NULL) {
+        drop(tokens, token);
+    }
+    token = mem_zalloc(sizeof *token + text.len);
     token->expires_ms = now_ms + tokens->ttl_ms;
     token->serial = ++tokens->serial;
     token->user = mem_printf("%s", user);

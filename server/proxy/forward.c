@@ -5,160 +5,73 @@
 #include "server/proxy/call_log.h"
 #include "server/proxy/metadata.h"
 #include "server/proxy/namespace.h"
+#include "server/proxy/passage.h"
 #include <stdlib.h>
 
 /* One forwarded call. It lives in the arena of the client's call. */
-struct passage {
+struct proxied_call {
+    struct passage passage;
     struct forward *forward;
-    struct call *call;       /* from the client; NULL once it has ended, which also ends `far` */
-    struct client_call *far; /* to the member; NULL once it has ended */
-    struct bytes answer;     /* the response, for a unary call */
-    bool answered;
     bool translated; /* its keys get the --namespace prefix */
 };
 
-/* --- from the members --------------------------------------------------------------------------------------------- */
-
-/* Removes the namespace's prefix from a response. False if the response cannot be parsed. */
-static bool translate(const struct passage *p, struct arena *arena, struct bytes *message)
+static void call_member(struct proxied_call *p)
 {
-    ProtobufCMessage *answer = pb_unpack(p->call->route->response, *message, arena, NULL);
-    if (answer == NULL) {
-        return false;
+    struct client_metadata metadata[METADATA_MAX];
+    size_t count = metadata_of(p->passage.call, metadata);
+    passage_start(&p->passage, p->forward->members->client, metadata, count);
+}
+
+static void on_request(struct passage *passage, ProtobufCMessage *message)
+{
+    const struct proxied_call *p = container_of(passage, struct proxied_call, passage);
+    call_log_request(passage->call, message);
+    if (p->translated) {
+        namespace_add_prefix(&passage->call->message_arena, p->forward->prefix, message);
     }
-    namespace_strip_prefix(p->forward->prefix, answer);
-    *message = pb_pack(answer, arena);
+}
+
+static bool on_response(struct passage *passage, struct arena *arena, struct bytes *message)
+{
+    const struct proxied_call *p = container_of(passage, struct proxied_call, passage);
+    if (p->translated) {
+        ProtobufCMessage *response = pb_unpack(passage->call->route->response, *message, arena, NULL);
+        if (response == NULL) {
+            passage_finish(passage, GRPC_INTERNAL,
+                           "the proxy cannot parse the member's response to remove the --namespace prefix");
+            return false;
+        }
+        namespace_strip_prefix(p->forward->prefix, response);
+        *message = pb_pack(response, arena);
+    }
+    if (passage->call->route->kind != CALL_UNARY) {
+        call_log_response(passage->call, &(struct call_part){.bytes = *message}, 1);
+    }
     return true;
 }
 
-static void fail_untranslated(struct passage *p)
+static void on_end(struct passage *passage, enum grpc_code code, const char *text)
 {
-    struct call *call = p->call;
-    p->call = NULL;
-    client_cancel(p->far);
-    call_finish(call, GRPC_INTERNAL, "the proxy cannot parse the member's response to remove the --namespace prefix");
-}
-
-static void on_message(struct client_call *far, struct bytes message)
-{
-    struct passage *p = client_call_state(far);
-    bool unary = p->call->route->kind == CALL_UNARY;
-    struct arena arena = {0};
-    if (p->translated && !translate(p, unary ? &p->call->arena : &arena, &message)) {
-        fail_untranslated(p);
-    } else if (unary) {
-        p->answer = p->translated ? message : arena_copy(&p->call->arena, message);
-        p->answered = true;
-    } else {
-        const struct call_part part = {.bytes = message};
-        call_log_response(p->call, &part, 1);
-        call_send(p->call, &part, 1);
-        if (!call_writable(p->call)) {
-            client_hold(far, true);
-        }
-    }
-    arena_free(&arena);
-}
-
-static void on_headers(struct client_call *far)
-{
-    struct passage *p = client_call_state(far);
-    if (p->call->route->kind != CALL_UNARY) {
-        call_headers(p->call);
-    }
-}
-
-static void on_room(struct client_call *far)
-{
-    struct passage *p = client_call_state(far);
-    if (p->call->route->kind == CALL_STREAM) {
-        call_resume(p->call);
-    }
-}
-
-static void send_request(struct passage *p);
-
-static void on_end(struct client_call *far, enum grpc_code code, const char *text)
-{
-    struct passage *p = client_call_state(far);
-    struct call *call = p->call;
-    p->far = NULL;
-    if (call == NULL) {
-        return;
-    }
-    if (code == GRPC_OK && p->answered) {
-        if (!ordering_take(&p->forward->ordering, call, (ProtobufCMessage *)(uintptr_t)call->request, p->answer)) {
-            send_request(p);
+    struct proxied_call *p = container_of(passage, struct proxied_call, passage);
+    struct call *call = passage->call;
+    if (code == GRPC_OK && passage->responded && call->route->kind == CALL_UNARY) {
+        if (!ordering_take(&p->forward->ordering, call, (ProtobufCMessage *)(uintptr_t)call->request,
+                           passage->response)) {
+            call_member(p);
             return;
         }
-        call_log_response(call, &(struct call_part){.bytes = p->answer}, 1);
-        call_reply_encoded(call, p->answer, false);
-    } else {
-        call_finish(call, code, text);
+        call_log_response(call, &(struct call_part){.bytes = passage->response}, 1);
     }
+    passage_finish(passage, code, text);
 }
 
-static const struct client_handler members_side = {
-    .on_message = on_message, .on_headers = on_headers, .on_writable = on_room, .on_end = on_end};
-
-/* --- from the client ---------------------------------------------------------------------------------------------- */
-
-static void on_client_message(struct call *call, const ProtobufCMessage *message)
+static struct proxied_call *begin(struct forward *forward, struct call *call)
 {
-    struct passage *p = call->state;
-    call_log_request(call, message);
-    if (p->translated) {
-        namespace_add_prefix(&call->message_arena, p->forward->prefix, (ProtobufCMessage *)(uintptr_t)message);
-    }
-    client_send_message(p->far, message);
-    if (!client_writable(p->far)) {
-        call_hold(call);
-    }
-}
-
-static void on_half_close(struct call *call)
-{
-    client_half_close(((struct passage *)call->state)->far);
-}
-
-static void on_client_room(struct call *call)
-{
-    client_hold(((struct passage *)call->state)->far, false);
-}
-
-static void on_cancel(struct call *call, int reason)
-{
-    struct passage *p = call->state;
-    (void)reason;
-    p->call = NULL;
-    client_cancel(p->far);
-}
-
-static const struct call_handler clients_side = {.on_message = on_client_message,
-                                                 .on_half_close = on_half_close,
-                                                 .on_writable = on_client_room,
-                                                 .on_cancel = on_cancel};
-
-static void call_member(struct passage *p)
-{
-    const struct call *call = p->call;
-    struct client_metadata metadata[METADATA_MAX];
-    struct client_call_options options = {.metadata = metadata, .state = p};
-    uint64_t now_ms = loop_now_ms(p->forward->members->loop);
-    options.metadata_count = metadata_of(call, metadata);
-    if (call->deadline_ms != CALL_NO_DEADLINE) {
-        options.timeout_ms = call->deadline_ms > now_ms ? call->deadline_ms - now_ms : 1;
-    }
-    p->far = client_open(p->forward->members->client, call->route->path, &members_side, &options);
-}
-
-static struct passage *begin(struct forward *forward, struct call *call)
-{
-    struct passage *p = arena_zalloc(&call->arena, sizeof *p);
-    *p = (struct passage){.forward = forward, .call = call};
+    static const struct passage_hooks hooks = {.on_request = on_request, .on_response = on_response, .on_end = on_end};
+    struct proxied_call *p = arena_zalloc(&call->arena, sizeof *p);
+    passage_init(&p->passage, call, &hooks);
+    p->forward = forward;
     p->translated = forward->prefix.len > 0 && namespace_rule_of(call->route->path) == NAMESPACE_TRANSLATE;
-    call->state = p;
-    call->handler = &clients_side;
     return p;
 }
 
@@ -173,13 +86,6 @@ static void open_watches(void *service, struct call *call)
     watches_open(&forward->watches, call);
 }
 
-static void send_request(struct passage *p)
-{
-    call_member(p);
-    client_send_message(p->far, p->call->request);
-    client_half_close(p->far);
-}
-
 static void pass_on(void *service, struct call *call, const ProtobufCMessage *request)
 {
     struct forward *forward = service;
@@ -189,12 +95,12 @@ static void pass_on(void *service, struct call *call, const ProtobufCMessage *re
         return;
     }
     call_log_request(call, request);
-    struct passage *p = begin(forward, call);
+    struct proxied_call *p = begin(forward, call);
     if (p->translated) {
         namespace_add_prefix(&call->arena, forward->prefix, (ProtobufCMessage *)(uintptr_t)request);
     }
     ordering_prepare(&forward->ordering, call, (ProtobufCMessage *)(uintptr_t)request);
-    send_request(p);
+    call_member(p);
 }
 
 /* With --advertise-client-url, lists proxies instead of members, so that clients that sync endpoints stay here. */

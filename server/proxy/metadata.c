@@ -19,9 +19,14 @@ static size_t take_metadata(const struct call *call, size_t most, struct client_
     return count;
 }
 
+size_t metadata_as_sent(const struct call *call, struct client_metadata out[METADATA_MAX])
+{
+    return take_metadata(call, ALL, out);
+}
+
 size_t metadata_of(const struct call *call, struct client_metadata out[METADATA_MAX])
 {
-    size_t count = take_metadata(call, ALL, out);
+    size_t count = metadata_as_sent(call, out);
     /* With this header a member ignores the proxy's certificate. Even one without a name would count as a user. */
     out[count++] = (struct client_metadata){"grpcgateway-accept", bytes_str("*/*")};
     return count;

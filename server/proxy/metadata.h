@@ -6,8 +6,11 @@
 #include "grpc/client/client.h"
 
 #define METADATA_MAX 8
-/* All metadata that the members use, or only the part that identifies the client. Both return the count. */
+/* All metadata that the members use. These functions return the count. */
+size_t metadata_as_sent(const struct call *call, struct client_metadata out[METADATA_MAX]);
+/* The same, and a header with which no certificate names the user. */
 size_t metadata_of(const struct call *call, struct client_metadata out[METADATA_MAX]);
+/* Only the part that identifies the client. */
 size_t metadata_identity(const struct call *call, struct client_metadata out[METADATA_MAX]);
 
 #endif

@@ -128,6 +128,8 @@ PAGES = {(port, path): ("GET", "", 200) for port in ("client", "metrics") for pa
     ("peer", "/kedge/vitals"): ("GET", "", {"member": 200, "unknown member": 403, "": 412}),
     ("peer", "/kedge/stopping"): ("POST", "", {"member": 200, "unknown member": 403, "": 412}),
     ("peer", "/kedge/repair/"): ("GET", "snapshot?min-index=0", {"member": 403, "unknown member": 403, "": 412}),
+    ("peer", "/kedge/forward/permit"): ("POST", "", {"member": 400, "unknown member": 403, "": 412}),
+    ("peer", "/kedge/forward/confirm"): ("POST", "", {"member": 403, "unknown member": 403, "": 412}),
     ("peer", "/kedge/backup"): ("POST", "", {"member": 409, "unknown member": 403, "": 412}),
     ("peer", "/kedge/backup/request"): ("POST", "", {"member": 200, "unknown member": 403, "": 412}),
 }

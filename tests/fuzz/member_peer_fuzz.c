@@ -73,6 +73,8 @@ static const struct route {
     {"/kedge/repair/replace", "POST", "http://127.0.0.1:32380", NULL, NULL},
     {"/kedge/backup", "POST", NULL, &kedgepb__backup_order__descriptor, NULL},
     {"/kedge/backup/request", "POST", NULL, &kedgepb__backup_order__descriptor, &kedgepb__backup_grant__descriptor},
+    {"/kedge/forward/permit", "POST", "0123456789abcdef0123456789abcdef", NULL, NULL},
+    {"/kedge/forward/confirm", "POST", "0123456789abcdef0123456789abcdef", NULL, NULL},
 };
 
 /* Clients' requests that make the member talk to its peers. */

@@ -1,0 +1,59 @@
+/* Handles calls at a member that cannot serve (core_refusal). It forwards them if it can. Otherwise it refuses them,
+ * in ways that make clients try another member. */
+#include "grpc/service/services.h"
+
+#include "grpc/service/lock_queue.h"
+
+int services_refusal(const struct services *services)
+{
+    int refusal = core_refusal(services->core);
+    /* Without a leader, the other members are no better than one whose disk is full. */
+    return refusal == ERR_MEMBER_FULL && core_raft_status(services->core).leader == RAFT_NONE ? 0 : refusal;
+}
+
+static bool is_watch(const struct call *call)
+{
+    return strcmp(call->route->path, "/etcdserverpb.Watch/Watch") == 0;
+}
+
+void service_watch_refusal(struct services *services)
+{
+    int before = services->refusal;
+    services->refusal = services_refusal(services);
+    if (before == 0 && services->refusal != 0) {
+        service_watch_fail(services, is_watch, services->refusal);
+        lock_queue_fail_waiters(services, services->refusal);
+    }
+}
+
+/* A call is forwarded only once, so that it cannot circle between two members. */
+static struct services_forwarder *forwarder_for(const struct services *services, const struct call *call)
+{
+    return call->forwarded ? NULL : services->forwarder;
+}
+
+bool services_divert(struct services *services, struct call *call)
+{
+    struct services_forwarder *forwarder = forwarder_for(services, call);
+    if (core_refusal(services->core) != 0 && forwarder != NULL && forwarder->take(forwarder, call, 0)) {
+        return true;
+    }
+    if (services->refusal != 0 && is_watch(call)) {
+        call_fail(call, services->refusal);
+        return true;
+    }
+    return false;
+}
+
+void services_refuse(struct call_refuser *refuser, struct call *call, int error)
+{
+    struct services *services = container_of(refuser, struct services, refuser);
+    struct services_forwarder *forwarder = forwarder_for(services, call);
+    if (forwarder != NULL && forwarder->take(forwarder, call, error)) {
+        return;
+    }
+    if (forwarder != NULL && !forwarder->may_forward(forwarder, call)) {
+        call_ask_to_reconnect(call);
+    }
+    call_finish(call, error_code(error), redirect_text(&services->redirects, call, error));
+}

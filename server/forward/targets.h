@@ -1,0 +1,44 @@
+/* Finds the members to which this one can forward calls. While it is active, it asks each other member for a permit once
+ * a second (permits.h), and keeps a gRPC client for the peer port of those that give one.
+ *
+ * Thread: the event loop. */
+#ifndef SERVER_FORWARD_TARGETS_H
+#define SERVER_FORWARD_TARGETS_H
+
+#include "grpc/client/client.h"
+#include "server/cluster/peers.h"
+#include "server/forward/permits.h"
+
+struct forward_target {
+    struct list node;
+    struct forward_targets *targets;
+    struct peer_call probe; /* probe.to is the member's ID */
+    uint64_t probed_ms;     /* when the outstanding probe began; 0 = there is none */
+    struct client *client;
+    bool ready;  /* the owner clears this when a call shows otherwise; the next probe decides again */
+    bool secure; /* all of its peer URLs use TLS */
+};
+
+struct forward_targets {
+    /* Set by the owner. */
+    struct peers *peers;
+    uint64_t timeout_ms;                                /* of a probe */
+    bool (*needed)(struct forward_targets *targets);    /* false ends the probes and closes the clients */
+    void (*on_change)(struct forward_targets *targets); /* `ready` or `searching` may have changed */
+
+    char secret[FORWARD_SECRET_CHARS + 1]; /* "" unless it is active */
+    struct list members;                   /* of forward_target.node */
+    struct forward_target *current;
+    struct loop_timer timer;
+    unsigned rounds;
+    bool searching; /* it has just become active, and some member has not responded yet */
+};
+
+void forward_targets_start(struct forward_targets *targets); /* no effect if it is active */
+void forward_targets_stop(struct forward_targets *targets);  /* cancels the clients' calls; no effect unless active */
+/* The member for the next call, or NULL. */
+struct forward_target *forward_targets_pick(struct forward_targets *targets, bool needs_tls);
+/* Responds to FORWARD_CONFIRM_PATH. */
+void forward_targets_confirm(const struct forward_targets *targets, struct http1_request *request);
+
+#endif

@@ -1,0 +1,140 @@
+/* Passes one gRPC call on to another server. */
+#include "server/proxy/passage.h"
+
+static void cancel_upstream(struct passage *p)
+{
+    struct client_call *upstream = p->upstream;
+    p->upstream = NULL;
+    if (upstream != NULL) {
+        client_cancel(upstream);
+    }
+}
+
+void passage_finish(struct passage *p, enum grpc_code code, const char *text)
+{
+    cancel_upstream(p);
+    if (code != GRPC_OK || p->call->route->kind != CALL_UNARY) {
+        call_finish(p->call, code, text);
+    } else if (p->responded) {
+        call_reply_encoded(p->call, p->response, false);
+    } else {
+        call_finish(p->call, GRPC_INTERNAL, "the member ended the call without a response");
+    }
+}
+
+/* --- from the server ---------------------------------------------------------------------------------------------- */
+
+static void deliver(struct passage *p, struct bytes message)
+{
+    p->responded = true;
+    if (p->call->route->kind == CALL_UNARY) {
+        p->response = arena_copy(&p->call->arena, message);
+        return;
+    }
+    call_send(p->call, &(struct call_part){.bytes = message}, 1);
+    if (!call_writable(p->call)) {
+        client_hold(p->upstream, true);
+    }
+}
+
+static void on_response(struct client_call *upstream, struct bytes message)
+{
+    struct passage *p = client_call_state(upstream);
+    struct arena arena = {0};
+    if (p->hooks->on_response == NULL || p->hooks->on_response(p, &arena, &message)) {
+        deliver(p, message);
+    }
+    arena_free(&arena);
+}
+
+static void on_headers(struct client_call *upstream)
+{
+    struct passage *p = client_call_state(upstream);
+    if (p->call->route->kind != CALL_UNARY) {
+        call_headers(p->call);
+    }
+}
+
+static void on_server_writable(struct client_call *upstream)
+{
+    struct passage *p = client_call_state(upstream);
+    if (p->call->route->kind == CALL_STREAM) {
+        call_resume(p->call);
+    }
+}
+
+static void on_end(struct client_call *upstream, enum grpc_code code, const char *text)
+{
+    struct passage *p = client_call_state(upstream);
+    if (p->upstream != NULL) {
+        p->upstream = NULL;
+        p->unsent = code == GRPC_UNAVAILABLE && !client_call_may_have_run(upstream);
+        p->hooks->on_end(p, code, text);
+    }
+}
+
+void passage_start(struct passage *p, struct client *client, const struct client_metadata *metadata, size_t count)
+{
+    static const struct client_handler handler = {
+        .on_message = on_response, .on_headers = on_headers, .on_writable = on_server_writable, .on_end = on_end};
+    const struct call *call = p->call;
+    struct client_call_options options = {.metadata = metadata, .metadata_count = count, .state = p};
+    uint64_t now_ms = loop_now_ms(client_loop(client));
+    if (call->deadline_ms != CALL_NO_DEADLINE) {
+        options.timeout_ms = call->deadline_ms > now_ms ? call->deadline_ms - now_ms : 1;
+    }
+    p->responded = false;
+    p->upstream = client_open(client, call->route->path, &handler, &options);
+    if (call->route->kind != CALL_STREAM) {
+        client_send_message(p->upstream, call->request);
+        client_half_close(p->upstream);
+    }
+}
+
+/* --- from the client ---------------------------------------------------------------------------------------------- */
+
+static void on_request(struct call *call, const ProtobufCMessage *message)
+{
+    struct passage *p = call->state;
+    if (p->hooks->on_request != NULL) {
+        p->hooks->on_request(p, (ProtobufCMessage *)(uintptr_t)message);
+    }
+    client_send_message(p->upstream, message);
+    if (!client_writable(p->upstream)) {
+        call_hold(call);
+    }
+}
+
+static void on_half_close(struct call *call)
+{
+    client_half_close(((struct passage *)call->state)->upstream);
+}
+
+static void on_client_writable(struct call *call)
+{
+    const struct passage *p = call->state;
+    if (p->upstream != NULL) {
+        client_hold(p->upstream, false);
+    }
+}
+
+static void on_cancel(struct call *call, int reason)
+{
+    struct passage *p = call->state;
+    (void)reason;
+    cancel_upstream(p);
+    if (p->hooks->on_cancel != NULL) {
+        p->hooks->on_cancel(p);
+    }
+}
+
+void passage_init(struct passage *p, struct call *call, const struct passage_hooks *hooks)
+{
+    static const struct call_handler handler = {.on_message = on_request,
+                                                .on_half_close = on_half_close,
+                                                .on_writable = on_client_writable,
+                                                .on_cancel = on_cancel};
+    *p = (struct passage){.hooks = hooks, .call = call};
+    call->state = p;
+    call->handler = &handler;
+}
