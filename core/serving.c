@@ -1,4 +1,4 @@
-/* Decides when this member sends its clients to the other members (core_refusal). There are three reasons:
+/* Decides when this member cannot serve its clients (core_refusal). There are three reasons:
  *
  * - Its disk is full, and the others are a quorum with free space (space.c).
  * - It is stalled: the leader reports committed entries, and this member has applied none for a request timeout.

@@ -2,7 +2,7 @@
  * space, or the WAL has nearly used up its reserve).
  *
  * While the other members are a quorum with free space, a member with a full disk is degraded (raft_set_full). It
- * votes but accepts no entries, and sends its clients elsewhere (serving.c). When the quorum needs this member, it
+ * votes but accepts no entries, and does not serve clients itself (serving.c). When the quorum needs this member, it
  * raises its NOSPACE alarm (alarm.c) and all members reject writes. The WAL's reserve is for votes and for entries
  * that free space. */
 #include "core/core_impl.h"
