@@ -23,6 +23,7 @@ struct pair {
     struct relay_server *server;
     struct side client, far;
     struct dial dial;
+    size_t last_resort; /* the next server to try although it is down */
     struct loop_later freeing;
 };
 
@@ -140,6 +141,14 @@ struct relay_server *relay_pick(struct relay *relay, uint64_t dice)
     return NULL;
 }
 
+static void activate(struct relay_server *server)
+{
+    if (server->down) {
+        server->down = false;
+        log_info("activated", log_str("address", server->address));
+    }
+}
+
 static void on_dialed(struct dial *dial, int fd, const char *failure)
 {
     struct pair *pair = dial->owner;
@@ -153,6 +162,7 @@ static void on_dialed(struct dial *dial, int fd, const char *failure)
         dial_next(pair);
         return;
     }
+    activate(pair->server);
     pair->far.connection = connection_new(relay->loop, fd, &protocol, &pair->far);
     connection_read_resume(pair->client.connection);
 }
@@ -161,6 +171,10 @@ static void dial_next(struct pair *pair)
 {
     struct relay *relay = pair->relay;
     pair->server = relay_pick(relay, random_entropy());
+    /* After a rolling restart, every server may be marked as down although all of them are back. */
+    if (pair->server == NULL && pair->last_resort < relay->count) {
+        pair->server = &relay->servers[pair->last_resort++];
+    }
     if (pair->server == NULL) {
         connection_close(pair->client.connection);
         return;
@@ -193,8 +207,7 @@ static void on_tried(struct dial *dial, int fd, const char *failure)
         return;
     }
     close(fd);
-    server->down = false;
-    log_info("activated", log_str("address", server->address));
+    activate(server);
 }
 
 static void try_again(struct loop_timer *timer)

@@ -1,7 +1,7 @@
 /* Relays TCP connections unchanged, including TLS, to a list of servers. Each new connection goes to the next server
  * that is up. If servers have SRV priorities, those with the lowest number are chosen by weight (RFC 2782). If a
  * server is unreachable, the connection goes to another one, and the server is skipped until a periodic retry
- * succeeds. If no server is left, the connection is closed.
+ * succeeds. If no server is left, each one is tried again before the connection is closed.
  *
  * Thread: the event loop. */
 #ifndef SERVER_PROXY_RELAY_H

@@ -66,6 +66,17 @@ def test_who_is_down_is_left_out(program, members):
             late.close()
 
 
+def test_the_last_endpoint_is_tried_before_its_delay_ends(program, _members):
+    """etcd's gateway closes every connection until then."""
+    with Member() as late, Gateway(program, f"--endpoints={late.endpoint}", "--retry-delay=1h") as gateway:
+        with socket.create_connection(gateway.endpoint.split(":"), timeout=20) as client:
+            check_equal("a connection while it is down", client.recv(1), b"")
+        late.start()
+        served = program == programs.KEDGE
+        result = programs.kedgectl("get", "k", f"--command-timeout={30 if served else 1}s", endpoints=gateway.endpoint)
+        check_equal(f"served: {result}", result.status == 0, served)
+
+
 def test_all_bytes_arrive_whoever_ends_first(program, _members):
     """With a server that speaks no protocol: what one side said gets to the other, and one that goes on speaking harms nobody."""
     server, data = socket.create_server(("127.0.0.1", 0)), os.urandom(1 << 20) * 5
