@@ -143,7 +143,7 @@ def write_until(member, prefix, stop):
 
 
 def test_a_second_fault_loses_and_repeats_no_write():
-    """The member that gets the calls stops, crashes, loses its files and hangs, in turn."""
+    """The member that gets the calls stops, crashes, loses its files and hangs, in turn. Then the leader hangs."""
     @contextlib.contextmanager
     def signaled(target, number):
         target.process.send_signal(number)
@@ -166,6 +166,12 @@ def test_a_second_fault_loses_and_repeats_no_write():
                 with fault(by_id[server]):
                     check_equal("the end of the watch", watch.code(), grpc.StatusCode.UNAVAILABLE)
                     wait_for("a write", lambda: s.kv.Put.future(pb.PutRequest(key=b"k"), timeout=60).exception() is None)
+            watch, server = watch_of(s, b"k")
+            leader = next(m for m in cluster.members if m not in (member, by_id[server]))
+            wait_for("a transfer", lambda: programs.ctl(cluster.leader(), "move-leader", leader.name).status == 0)
+            with signaled(leader, signal.SIGSTOP):
+                wait_for("a write", lambda: s.kv.Put.future(pb.PutRequest(key=b"k"), timeout=60).exception() is None)
+                check(next(watch).events, "the watch got no event after an election")
             stop.set()
             acknowledged = set().union(*(writer.result() for writer in writers))
             versions = {kv.key: kv.version for kv in s.kv.Range(pb.RangeRequest(key=b"w/", range_end=b"w0")).kvs}
