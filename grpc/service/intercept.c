@@ -3,6 +3,7 @@
 #include "grpc/service/services.h"
 
 #include "base/pb/pb.h"
+#include "grpc/service/lock_queue.h"
 #include "grpc/status_client.h"
 
 /* In election timeouts. etcd checks once per timeout and cancels streams at the third check, after two to three. */
@@ -18,6 +19,16 @@ static bool wants_leader(const struct call *call)
 static bool lacks_leader(const struct services *services)
 {
     return !core_has_leader(services->core) && services_refusal(services) == 0;
+}
+
+void service_watch_refusal(struct services *services)
+{
+    int before = services->refusal;
+    services->refusal = services_refusal(services);
+    if (before == 0 && services->refusal != 0) {
+        service_watch_fail(services, services_is_watch, services->refusal);
+        lock_queue_fail_waiters(services, services->refusal);
+    }
 }
 
 static void leaderless_too_long(struct loop_timer *timer)

@@ -2,8 +2,6 @@
  * in ways that make clients try another member. */
 #include "grpc/service/services.h"
 
-#include "grpc/service/lock_queue.h"
-
 int services_refusal(const struct services *services)
 {
     int refusal = core_refusal(services->core);
@@ -11,19 +9,9 @@ int services_refusal(const struct services *services)
     return refusal == ERR_MEMBER_FULL && core_raft_status(services->core).leader == RAFT_NONE ? 0 : refusal;
 }
 
-static bool is_watch(const struct call *call)
+bool services_is_watch(const struct call *call)
 {
     return strcmp(call->route->path, "/etcdserverpb.Watch/Watch") == 0;
-}
-
-void service_watch_refusal(struct services *services)
-{
-    int before = services->refusal;
-    services->refusal = services_refusal(services);
-    if (before == 0 && services->refusal != 0) {
-        service_watch_fail(services, is_watch, services->refusal);
-        lock_queue_fail_waiters(services, services->refusal);
-    }
 }
 
 /* A call is forwarded only once, so that it cannot circle between two members. */
@@ -38,7 +26,7 @@ bool services_divert(struct services *services, struct call *call)
     if (core_refusal(services->core) != 0 && forwarder != NULL && forwarder->take(forwarder, call, 0)) {
         return true;
     }
-    if (services->refusal != 0 && is_watch(call)) {
+    if (services->refusal != 0 && services_is_watch(call)) {
         call_fail(call, services->refusal);
         return true;
     }

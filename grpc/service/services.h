@@ -126,6 +126,7 @@ void service_watch_leader(struct services *services);
 int services_refusal(const struct services *services);
 /* Called each iteration. Cancels those calls when the member stops serving. */
 void service_watch_refusal(struct services *services);
+bool services_is_watch(const struct call *call);
 /* Returns true if it forwarded or refused a new call, because this member cannot serve. */
 bool services_divert(struct services *services, struct call *call);
 void services_refuse(struct call_refuser *refuser, struct call *call, int error); /* for services.refuser */
