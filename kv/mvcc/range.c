@@ -1,7 +1,7 @@
 /* Range reads (mvcc.md "Range"). A response is built in one of three ways:
  *  - In key order with values: nothing is collected. Counts come from the tree or from a walk. The keys are walked
  *    again when the bytes are read, and the pinned revision makes both walks agree.
- *  - In key order with keys only: the same, but the records are built from the index.
+ *  - In key order with keys only: the same, but the records are built from the index and the leases.
  *  - Sorted or filtered: the keys are collected and sorted first. */
 #include "kv/mvcc/op.h"
 #include "kv/mvcc/range_impl.h"
@@ -10,6 +10,7 @@
 
 #define KVS_TAG 0x12      /* RangeResponse.kvs and PutResponse.prev_kv */
 #define PREV_KVS_TAG 0x1a /* DeleteRangeResponse.prev_kvs */
+#define LEASE_BATCH 256   /* keys whose records can be prefetched together, for their leases */
 
 /* --- start -------------------------------------------------------------------------------------------------------- */
 
@@ -104,6 +105,7 @@ void kv_range_end(struct kv_range *range)
     index_walk_end(&work->walk);
     index_walk_end(&work->chunk_walk);
     range_items_free(&work->items);
+    range_leases_free(&work->leases);
     range_sort_free(&work->sort);
     buffer_free(&work->made);
     range->kv->kept_bytes -= work->kept_bytes;
@@ -246,12 +248,13 @@ static int count(struct kv_range *range, size_t *budget)
     return KV_DONE;
 }
 
-/* Walks the range to find the count and the response's length, where the tree's sums could not. True when done. */
+/* Walks the range to find the count and the response's length, where the tree's sums could not. True when done.
+ * With keys_only, it leaves a batch of keys in `items` to be measured. */
 static bool walk_and_measure(struct kv_range *range, size_t *budget)
 {
     struct kv_range_work *work = range->work;
     const struct index_key *key;
-    while (*budget > 0) {
+    while (*budget > 0 && work->items.count < LEASE_BATCH) {
         bool enough = work->request->count_only || range->kvs >= work->limit;
         if ((enough && work->counted) || (key = index_walk_next(&work->walk)) == NULL) {
             return true;
@@ -262,8 +265,13 @@ static bool walk_and_measure(struct kv_range *range, size_t *budget)
             continue;
         }
         range->count += !work->counted;
-        if (!enough) {
-            range->kvs++;
+        if (enough) {
+            continue;
+        }
+        range->kvs++;
+        if (work->request->keys_only) {
+            range_items_add(&work->items, &item);
+        } else {
             range->kvs_bytes += range_item_bytes(work->request, &item);
         }
     }
@@ -320,7 +328,6 @@ static int order_by_value(struct kv_range *range, size_t *budget)
         }
         kv_spend_row(budget, item->len);
         item->order = value_order(fields.value);
-        item->lease = fields.lease; /* sorting by value returns the lease even with keys_only */
     }
     work->at = 0;
     return KV_DONE;
@@ -419,14 +426,57 @@ static void cut_to_limit(struct kv_range *range)
     range->kvs = work->items.count;
 }
 
-static bool measure_items(struct kv_range *range, size_t *budget)
+/* 0, KV_COLD or ERR_CORRUPT_DATA. */
+static int find_lease(struct kv_range *range, struct range_item *item, size_t *budget)
+{
+    if (range_lease_is_current(range, item)) {
+        item->lease = lease_of(range->kv->leases, index_key_bytes(item->key));
+        return 0;
+    }
+    struct row_fields fields;
+    int result = read_fields(range, item, &fields);
+    if (result == 0) {
+        kv_spend_row(budget, item->len);
+        item->lease = fields.lease;
+    }
+    return result;
+}
+
+static int measure_items(struct kv_range *range, size_t *budget)
 {
     struct kv_range_work *work = range->work;
-    while (work->at<work->items.count && * budget> 0) {
-        range->kvs_bytes += range_item_bytes(work->request, &work->items.items[work->at++]);
+    for (; work->at < work->items.count; work->at++) {
+        struct range_item *item = &work->items.items[work->at];
+        if (*budget == 0) {
+            return KV_MORE;
+        }
         --*budget;
+        int result = work->request->keys_only ? find_lease(range, item, budget) : 0;
+        if (result != 0) {
+            return result;
+        }
+        range->kvs_bytes += range_item_bytes(work->request, item);
     }
-    return work->at == work->items.count;
+    return KV_DONE;
+}
+
+static int measure_in_key_order(struct kv_range *range, size_t *budget)
+{
+    struct kv_range_work *work = range->work;
+    do {
+        if (work->items.count == 0) {
+            work->walked = walk_and_measure(range, budget);
+        }
+        int progress = measure_items(range, budget);
+        if (progress != KV_DONE) {
+            return progress;
+        }
+        for (size_t i = 0; i < work->items.count; i++) {
+            range_leases_add(&work->leases, work->items.items[i].lease);
+        }
+        work->at = work->items.count = 0;
+    } while (!work->walked && *budget > 0);
+    return work->walked ? KV_DONE : KV_MORE;
 }
 
 static int resolve(struct kv_range *range, size_t *budget)
@@ -436,8 +486,9 @@ static int resolve(struct kv_range *range, size_t *budget)
         return KV_MORE;
     }
     if (work->stage == STAGE_COLLECT && !work->collected) {
-        if (!walk_and_measure(range, budget)) {
-            return KV_MORE;
+        int progress = measure_in_key_order(range, budget);
+        if (progress != KV_DONE) {
+            return progress;
         }
         ready(range);
     }
@@ -465,8 +516,9 @@ static int resolve(struct kv_range *range, size_t *budget)
         work->stage = STAGE_MEASURE;
     }
     if (work->stage == STAGE_MEASURE) {
-        if (!measure_items(range, budget)) {
-            return KV_MORE;
+        int progress = measure_items(range, budget);
+        if (progress != KV_DONE) {
+            return progress;
         }
         ready(range);
     }

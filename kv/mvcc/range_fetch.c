@@ -2,14 +2,15 @@
 #include "kv/mvcc/fetch.h"
 #include "kv/mvcc/range_impl.h"
 
-enum { MERGE_ROWS = 64 }; /* of each run; most are usually in memory, because the range has just read them */
+enum { LEASE_KEYS = 1024 }; /* the most keys to search for changed ones at a time */
+enum { MERGE_ROWS = 64 };   /* of each run; most are usually in memory, because the range has just read them */
 
 static bool add(struct kv_fetch *fetch, const struct range_item *item)
 {
     return fetch_add(fetch, item->revision, item->len);
 }
 
-/* These three return the number of next reads that are certain to be among the added records. */
+/* These four return the number of next reads that are among the added records. */
 
 static size_t add_unordered(struct kv_fetch *fetch, const struct kv_range_work *work)
 {
@@ -31,6 +32,20 @@ static size_t add_unmerged(struct kv_fetch *fetch, const struct kv_range_work *w
     return 2;
 }
 
+static size_t add_unmeasured(struct kv_fetch *fetch, const struct kv_range *range)
+{
+    const struct kv_range_work *work = range->work;
+    size_t count = 1;
+    bool more = add(fetch, &work->items.items[work->at]);
+    for (size_t at = work->at + 1; more && at < work->items.count && at < work->at + LEASE_KEYS; at++) {
+        if (!range_lease_is_current(range, &work->items.items[at])) {
+            more = add(fetch, &work->items.items[at]);
+            count++;
+        }
+    }
+    return count;
+}
+
 static size_t add_unread(struct kv_fetch *fetch, struct kv_range *range)
 {
     struct kv_range_work *work = range->work;
@@ -49,8 +64,9 @@ struct kv_fetch *kv_range_fetch(struct kv_range *range)
 {
     struct kv_range_work *work = range->work;
     struct kv_fetch *fetch = fetch_new(range->kv);
-    work->fetched = work->stage == STAGE_ORDER  ? add_unordered(fetch, work)
-                    : work->stage == STAGE_SORT ? add_unmerged(fetch, work)
-                                                : add_unread(fetch, range);
+    work->fetched = work->stage == STAGE_ORDER   ? add_unordered(fetch, work)
+                    : work->stage == STAGE_SORT  ? add_unmerged(fetch, work)
+                    : work->stage == STAGE_READY ? add_unread(fetch, range)
+                                                 : add_unmeasured(fetch, range);
     return fetch;
 }

@@ -7,6 +7,15 @@
 
 enum range_stage { STAGE_COUNT, STAGE_COLLECT, STAGE_ORDER, STAGE_SORT, STAGE_MEASURE, STAGE_READY };
 
+/* The leases of a response's keys, run-length encoded. */
+struct range_leases {
+    struct range_lease_run {
+        size_t first; /* the position of its first key in the response */
+        int64_t lease;
+    } * runs;
+    size_t count, capacity, keys;
+};
+
 struct kv_range_work {
     struct index_range range;
     int64_t current;     /* the reader's current revision, including its own transaction's changes */
@@ -17,9 +26,11 @@ struct kv_range_work {
     bool collected; /* the keys are collected in `items`, to be sorted or filtered */
     struct index_count counting;
     bool counted;   /* range->count is known before the walk */
+    bool walked;    /* the first walk is complete */
     uint64_t limit; /* of keys to fetch; UINT64_MAX = none */
     struct index_walk walk;
     struct range_items items;
+    struct range_leases leases; /* for keys_only, unless the keys are collected */
     struct range_sort sort;
     size_t looked;          /* bytes of records that the last comparison read */
     bool corrupt;           /* a comparison could not read a record */
@@ -49,7 +60,7 @@ struct kv_range_work {
 bool range_has_filter(const Etcdserverpb__RangeRequest *request);
 /* Fills *item with the key's state at the range's revision. False if the key does not exist there. */
 bool range_item_at(struct range_item *item, const struct index_key *key, const struct kv_range *range);
-/* The next item of the response, from `walk`, or from position *at if the items were collected. There must be one. */
+/* The next item of the response, at position *at. It comes from `walk` unless it was collected. There must be one. */
 void range_next_item(struct kv_range *range, struct index_walk *walk, size_t *at, struct range_item *item);
 /* Reads an item's record: 0, KV_COLD or ERR_CORRUPT_DATA. A prefetched record is read even if it has left memory
  * again, so that the range always makes progress. */
@@ -57,5 +68,11 @@ int range_item_row(struct kv_range *range, struct row_reader *rows, const struct
 struct row_fields range_item_fields(const struct range_item *item); /* without the value */
 /* The length of this kv in the response, including its tag and length prefix. */
 uint64_t range_item_bytes(const Etcdserverpb__RangeRequest *request, const struct range_item *item);
+
+/* True if the lease table has the item's lease. Otherwise only its record does. */
+bool range_lease_is_current(const struct kv_range *range, const struct range_item *item);
+void range_leases_add(struct range_leases *leases, int64_t lease); /* of the next key; 0 = none */
+int64_t range_leases_at(const struct range_leases *leases, size_t position);
+void range_leases_free(struct range_leases *leases);
 
 #endif

@@ -21,6 +21,7 @@ void range_next_item(struct kv_range *range, struct index_walk *walk, size_t *at
         key = index_walk_next(walk);
         CHECK(key != NULL, "a pinned range lost a key");
     } while (!range_item_at(item, key, range));
+    item->lease = range_leases_at(&work->leases, (*at)++);
 }
 
 /* The item's encoded KeyValue. With keys_only, it is built in work->made instead of being read. KV_COLD comes

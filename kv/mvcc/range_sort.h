@@ -10,7 +10,7 @@ struct range_item {
     const struct index_key *key;
     struct revision revision;
     int64_t created, version;
-    int64_t lease;  /* only set when sorting by value */
+    int64_t lease;  /* only set for keys_only */
     uint64_t order; /* the sort key; for a value, its first 8 bytes */
     uint32_t len;   /* of the record */
 };

@@ -173,7 +173,7 @@ def test_history(member):
 
 
 def test_previous_values_of_writes_and_of_history(member):
-    """It changes keys, so it runs last."""
+    """It changes keys, so it runs after the tests that read them."""
     changed, revisions = range(0, ROWS, 40), []
     with Stubs(member) as stubs:
         def write():
@@ -191,8 +191,26 @@ def test_previous_values_of_writes_and_of_history(member):
         few(member, watch)
 
 
+def test_keys_only_reads_the_leases_of_changed_keys(member):
+    """The lease table serves the other keys."""
+    with Stubs(member) as stubs:
+        leases = [0, *(stubs.lease.LeaseGrant(pb.LeaseGrantRequest(TTL=3600), timeout=60).ID for _ in range(2))]
+
+        def put(keys, shift):
+            return stubs.kv.Txn(pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(
+                key=key(i), value=value(i), lease=leases[(i + shift) % 3])) for i in keys]), timeout=60).header.revision
+
+        revision = max(put(range(first, 600, 6), 0) for first in range(6))
+        for first in range(4):
+            put(range(first, 600, 6), 1)
+        for order, step in ((pb.RangeRequest.NONE, 1), (pb.RangeRequest.DESCEND, -1)):
+            request = pb.RangeRequest(key=key(0), range_end=key(600), keys_only=True, revision=revision, sort_order=order)
+            few(member, lambda r=request, s=step: check_equal(
+                "leases", [kv.lease for kv in stubs.kv.Range(r, timeout=60).kvs][::s], leases * 200))
+
+
 on_one_member([test_a_long_list, test_a_long_list_in_chunks, test_a_short_list, test_a_list_through_the_gateway,
                test_clients_that_leave_meanwhile,
                test_a_long_value, test_gets, test_more_gets_at_once_than_the_backend_has_read_transactions,
                test_ranges_in_transactions, test_a_list_sorted_by_value, test_history,
-               test_previous_values_of_writes_and_of_history], fill)
+               test_previous_values_of_writes_and_of_history, test_keys_only_reads_the_leases_of_changed_keys], fill)

@@ -14,7 +14,7 @@ static void expect_kv(struct kv_run *r, const Mvccpb__KeyValue *got, const struc
     if (got->key.len != strlen(want->key) || memcmp(got->key.data, want->key, got->key.len) != 0 ||
         !bytes_equal(bytes_of(got->value.data, got->value.len), bytes_str(value)) ||
         got->create_revision != want->created || got->mod_revision != want->main || got->version != want->version ||
-        (!key_only && got->lease != want->lease)) {
+        got->lease != want->lease) {
         fail_msg("seed %llu step %u: got %.*s=%.*s (%lld %lld %lld %lld), expected %s=%s (%lld %lld %lld %lld)",
                  (unsigned long long)r->seed, r->step, (int)got->key.len, got->key.data, (int)got->value.len,
                  got->value.data, (long long)got->create_revision, (long long)got->mod_revision,
@@ -105,12 +105,8 @@ void kv_run_expect_range(struct kv_run *r, const Etcdserverpb__RangeRequest *q, 
                  (unsigned long long)r->seed, r->step, got->n_kvs, (long long)got->count, got->more, n,
                  (long long)count, more);
     }
-    bool leases_lost = q->keys_only && q->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
     for (size_t i = 0; i < n; i++) {
         expect_kv(r, got->kvs[i], rows[i], q->keys_only);
-        if (q->keys_only) {
-            assert_int_equal(got->kvs[i]->lease, leases_lost ? 0 : rows[i]->lease);
-        }
     }
 }
 

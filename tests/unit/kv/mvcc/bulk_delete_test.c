@@ -67,6 +67,58 @@ static void test_it_is_over_for_everybody_before_it_is_carried_out(void **state)
     kv_fixture_close(&bed);
 }
 
+static void expect_leases(struct kv_fixture *bed, int64_t revision, int64_t lease)
+{
+    int error;
+    Etcdserverpb__RangeRequest *request = kv_fixture_range_request(bed, "k", kv_fixture_bytes("l"));
+    request->revision = revision;
+    request->keys_only = true;
+    const Etcdserverpb__RangeResponse *response = kv_fixture_range(bed, request, &error);
+    assert_int_equal(response->n_kvs, KEYS);
+    for (size_t i = 0; i < KEYS; i++) {
+        assert_int_equal(response->kvs[i]->lease, i % 3 == 0 ? 0 : lease);
+    }
+}
+
+static void test_keys_only_has_the_leases_at_every_step(void **state)
+{
+    (void)state;
+    struct kv_fixture bed;
+    char key[8];
+    int error;
+    Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    Etcdserverpb__DeleteRangeRequest all = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    Etcdserverpb__InternalRaftRequest granting = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT, deleting = granting;
+    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
+    grant.id = grant.ttl = 60;
+    granting.lease_grant = &grant;
+    kv_fixture_open(&bed, &purging);
+    kv_fixture_apply(&bed, &granting, &error);
+    for (unsigned i = 0; i < KEYS; i++) {
+        snprintf(key, sizeof key, "k%03u", i);
+        kv_fixture_put(&bed, key, "v", i % 3 == 0 ? 0 : grant.id);
+    }
+    int64_t before = kv_revision(bed.kv);
+    all.key = kv_fixture_bytes("k");
+    all.range_end = kv_fixture_bytes("l");
+    deleting.header = &header;
+    deleting.delete_range = &all;
+    struct kv_apply apply = {.index = ++bed.index,
+                             .term = bed.term,
+                             .type = KV_ENTRY_NORMAL,
+                             .data = pb_pack(&deleting.base, &bed.arena),
+                             .arena = &bed.arena};
+    kv_apply_begin(bed.kv, &apply);
+    do {
+        expect_leases(&bed, before, grant.id);
+    } while (kv_apply_step(bed.kv, &apply, KEYS / 10) == KV_MORE);
+    assert_true(kv_bulk_deleting(bed.kv));
+    do {
+        expect_leases(&bed, before, grant.id);
+    } while (kv_bulk_delete_step(bed.kv, KEYS / 10) == KV_MORE);
+    kv_fixture_close(&bed);
+}
+
 /* The same log, with and without. */
 static void change_all(struct kv_fixture *bed)
 {
@@ -231,6 +283,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_is_over_for_everybody_before_it_is_carried_out),
+        cmocka_unit_test(test_keys_only_has_the_leases_at_every_step),
         cmocka_unit_test(test_the_backend_is_the_same),
         cmocka_unit_test(test_a_crash_in_the_middle_is_made_good_by_the_log),
         cmocka_unit_test(test_a_compaction_cancels_no_watcher_that_was_synced),
