@@ -303,8 +303,9 @@ static bool decode_packed(struct decoder *d, struct frame *f, const ProtobufCFie
 static bool decode_string(struct decoder *d, struct frame *f, const ProtobufCFieldDescriptor *field,
                           struct bytes content)
 {
-    /* Only proto3 demands UTF-8, but no proto2 message of etcd's has a string. */
-    if (!utf8_valid(content)) {
+    /* Only proto3 demands UTF-8, but no proto2 message of etcd's has a string. etcd 3.5 and 3.6 accept any
+     * bytes, and their users must still be able to log in. kedge puts only a password's hash into a Raft entry. */
+    if (!utf8_valid(content) && strcmp(field->name, "password") != 0) {
         d->reason = reason_utf8;
         return false;
     }

@@ -23,6 +23,7 @@ from tally import check, check_equal, wait_for
 FLAGS = ["--snapshot-count=5", "--snapshot-catchup-entries=7", "--heartbeat-interval=50", "--election-timeout=600",
          "--auto-compaction-retention=2h", "--cors=https://b:1,https://a:1", "--feature-gates=LeaseCheckpoint=true",
          "--initial-cluster-token=s3cret"]
+ETCD36 = os.path.join(programs.OFFICIAL, "etcd36")
 NOT_IN_KEDGE = {"git-sha", "go-version", "go-os", "go-arch", "max-cpu-set", "max-cpu-available", "downgrade-check-interval"}
 
 
@@ -139,6 +140,21 @@ def committed(member):
     return status.raftIndex, status.raftTerm
 
 
+def a_password_need_not_be_utf8(program):
+    """etcd 3.7 cannot decode such a password, so it must stay out of the WAL."""
+    first, second = os.fsdecode(b"mot-de-pass\xe9"), os.fsdecode(b"mot-de-pass\xe8")
+    with Member("--bcrypt-cost=4", program=program) as member:
+        said(member.start(), "user", "add", f"root:{first}")
+        said(member, "user", "passwd", "root", "--interactive=false", stdin=f"{second}\n", errors="surrogateescape")
+        said(member, "auth", "enable")
+        check_equal("a put", said(member, f"--user=root:{second}", "put", "k", "v"), "OK\n")
+        refused = programs.ctl(member, f"--user=root:{first}", "put", "k", "v")
+        check("authentication failed" in refused.errors, f"expected the old password to be refused: {refused}")
+        (path,) = glob.glob(f"{member.data}/member/wal/*.wal")
+        with open(path, "rb") as wal:
+            check(b"mot-de-pass" not in wal.read(), "the WAL has a password")
+
+
 def snapshot_without_v2_data():
     """The test plays an etcd 3.8 leader, whose Raft snapshot has metadata but no data."""
     with Cluster(2) as cluster:
@@ -195,5 +211,8 @@ for program in [programs.KEDGE] + [programs.ETCD] * programs.is_there(programs.E
 if programs.is_there(programs.ETCD):
     tally.scenario(same_startup_line)
 tally.scenario(force_new_cluster_refuses_a_store_ahead_of_the_wal)
+tally.scenario(a_password_need_not_be_utf8, programs.KEDGE)
+if programs.is_there(ETCD36):
+    tally.scenario(a_password_need_not_be_utf8, ETCD36)
 tally.scenario(snapshot_without_v2_data)
 tally.end()
