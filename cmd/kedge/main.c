@@ -2,6 +2,7 @@
  * proxy. */
 #include "base/cli/env_sanitize.h"
 #include "base/log.h"
+#include "base/os/standard_fds.h"
 #include "base/violation.h"
 #include "server/check/check.h"
 #include "server/config/config.h"
@@ -45,6 +46,7 @@ static __attribute__((noreturn)) void end(int stop_signal)
 int main(int argc, char **argv)
 {
     struct config config;
+    standard_fds_open();
     repair_restart_remember(argc, argv);
     log_never_wait();
     violations_tolerate();

@@ -1,5 +1,6 @@
 /* The entry point of kedgectl. The commands are listed in commands.c. */
 #include "base/cli/env_sanitize.h"
+#include "base/os/standard_fds.h"
 #include "base/violation.h"
 #include "cmd/kedgectl/verbs.h"
 #include <signal.h>
@@ -7,6 +8,7 @@
 
 int main(int argc, char **argv)
 {
+    standard_fds_open();
     signal(SIGPIPE, SIG_IGN);
     violations_tolerate();
     env_sanitize_environment(environ);

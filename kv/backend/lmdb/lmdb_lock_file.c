@@ -13,7 +13,7 @@
 
 #define MEMORY "/dev/shm"
 
-/* Returns false if the disk is full. Without fallocate, the C library reserves the blocks by writing to them. */
+/* Returns false on any failure. Without fallocate, the C library reserves the blocks by writing to them. */
 static bool reserve(const char *open_as, size_t bytes)
 {
     char *path = mem_printf("%s-lock", open_as);
@@ -24,7 +24,14 @@ static bool reserve(const char *open_as, size_t bytes)
         (void)owner_copy(open_as, path); /* on failure, a later start reports the file and the remedy */
     }
     free(path);
-    return error != ENOSPC && error != EDQUOT;
+    return error == 0;
+}
+
+/* A mount with nosymfollow or a security module can allow a link to be created, but not to be followed. */
+static bool link_to(const char *target, const char *path)
+{
+    struct stat st;
+    return symlink(target, path) == 0 && stat(path, &st) == 0;
 }
 
 static bool in_memory(struct lmdb_lock_file *lock, const char *backend, size_t bytes)
@@ -37,7 +44,7 @@ static bool in_memory(struct lmdb_lock_file *lock, const char *backend, size_t b
     }
     lock->directory = directory;
     lock->open_as = mem_printf("%s/db", directory);
-    bool made = symlink(real, lock->open_as) == 0 && reserve(lock->open_as, bytes);
+    bool made = link_to(real, lock->open_as) && reserve(lock->open_as, bytes);
     free(real);
     if (!made) {
         lmdb_lock_file_opened(lock);

@@ -1,6 +1,6 @@
 /* LMDB's lock file, which holds its reader table. Every read writes to it through a memory map. On a frozen file system
  * that would block the core thread, and on a full one it could raise SIGBUS. The file is therefore kept in memory. Only
- * this process uses it, because it holds the lock on the backend. Without a writable /dev/shm, the file is next to the
+ * this process uses it, because it holds the lock on the backend. Without a usable /dev/shm, the file is next to the
  * backend, and its blocks are preallocated. */
 #ifndef KV_BACKEND_LMDB_LMDB_LOCK_FILE_H
 #define KV_BACKEND_LMDB_LMDB_LOCK_FILE_H
