@@ -14,4 +14,11 @@ enum atomic_file_mode {
  * `temporary` may or may not still exist. */
 int atomic_file_commit(int fd, const char *temporary, const char *path, enum atomic_file_mode mode);
 
+/* Reports the errors of close(2), but keeps `fd` and its flock. Mounts of object storage may ignore fsync and upload at
+ * close. Call it after the last write. Returns 0, or -1 with errno. */
+int atomic_file_flush(int fd);
+
+/* Opens the complete file that `fd` has written for reading. Returns a descriptor to close, or -1 with errno. */
+int atomic_file_read_back(int fd, const char *temporary);
+
 #endif

@@ -1,5 +1,5 @@
 /* A local directory as a backup target. A file is written as .NAME.part under an flock, and gets its final name once
- * it is durable. link() fails if that name is taken.
+ * it is durable. That fails if that name is taken.
  *
  * Backups are dropped from the page cache. They would otherwise evict the database's pages, and reading them back
  * from memory would not verify the disk. */
@@ -178,10 +178,11 @@ static int open_file(struct directory *d, const char *name)
     return error == 0 ? 0 : open_failed(d, name);
 }
 
-/* On SMB a lock is mandatory: only the descriptor that holds it can read the file (flock(2), "CIFS details"). */
 static int open_written(struct directory *d)
 {
-    int fd = fcntl(d->fd, F_DUPFD_CLOEXEC, 0);
+    char *path = inside(d, d->part);
+    int fd = atomic_file_read_back(d->fd, path);
+    free(path);
     errno = fd < 0 ? errno : -snapshot_file_take(&d->file, fd);
     return errno == 0 ? 0 : failed(d, "open", d->part);
 }
@@ -302,7 +303,7 @@ static int write_part(struct backup_target *target, struct bytes part)
 static int finish(struct backup_target *target)
 {
     struct directory *d = of(target);
-    if (fsync(d->fd) != 0) {
+    if (fsync(d->fd) != 0 || atomic_file_flush(d->fd) != 0) {
         return failed(d, "sync", d->part);
     }
     posix_fadvise(d->fd, 0, 0, POSIX_FADV_DONTNEED);

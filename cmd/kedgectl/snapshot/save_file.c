@@ -174,10 +174,9 @@ static void sync_end(struct save_file *f)
     }
 }
 
-/* On SMB a lock is mandatory: only the descriptor that holds it can read the file (flock(2), "CIFS details"). */
 const char *save_file_read(struct save_file *f, struct snapshot_file *out)
 {
-    int fd = fcntl(f->fd, F_DUPFD_CLOEXEC, 0), error = fd < 0 ? errno : -snapshot_file_take(out, fd);
+    int fd = atomic_file_read_back(f->fd, f->part), error = fd < 0 ? errno : -snapshot_file_take(out, fd);
     return error == 0 ? NULL : failed(f, "could not read the snapshot back", error);
 }
 
@@ -199,6 +198,9 @@ static const char *give_name(struct save_file *f)
 
 static const char *commit_named(struct save_file *f)
 {
+    if (f->sync_error == 0 && atomic_file_flush(f->fd) != 0) {
+        f->sync_error = errno;
+    }
     const char *error = f->sync_error != 0 ? failed(f, "could not sync snapshot", f->sync_error) : give_name(f);
     if (error != NULL) {
         save_file_discard(f);
