@@ -29,7 +29,8 @@ spec:
       enableServiceLinks: false
       automountServiceAccountToken: false
       # How long the preStop hook may keep a deleted pod running while the quorum needs it. Otherwise it stops within seconds.
-      terminationGracePeriodSeconds: 86400
+      # Keep it well below the terminationGracePeriod of a Karpenter NodePool, or Karpenter bypasses the disruption budget.
+      terminationGracePeriodSeconds: 3600
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

@@ -184,6 +184,13 @@ def test_members_stop_as_in_the_plain_manifests():
     check("publishNotReadyAddresses" not in named(objects, "Service")["kedge-ready"]["spec"], objects["Service"])
 
 
+def test_the_grace_period_leaves_karpenter_time_to_honor_the_disruption_budget():
+    """Karpenter deletes a pod at the node's deadline minus this period. The guide covers nodes with two hours or more."""
+    seconds = pod(render("replicas=3"))["terminationGracePeriodSeconds"]
+    check(seconds <= 3600, f"expected at most an hour, got {seconds} s")
+    check_equal("an override", pod(render("terminationGracePeriodSeconds=900"))["terminationGracePeriodSeconds"], 900)
+
+
 def test_scheduling_volume_label_and_image_values():
     digest = "sha256:" + "a" * 64
     nodes = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [{"matchExpressions": [{"key": "ssd", "operator": "Exists"}]}]}}

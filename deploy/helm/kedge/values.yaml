@@ -110,7 +110,8 @@ probes:
   liveness: {}
   readiness: {}
 # How long a deleted pod keeps running while the quorum needs it. Otherwise it stops within seconds.
-terminationGracePeriodSeconds: 86400
+# Keep it well below the terminationGracePeriod of a Karpenter NodePool, or Karpenter bypasses the disruption budget.
+terminationGracePeriodSeconds: 3600
 
 disruptionBudget:
   enabled: true

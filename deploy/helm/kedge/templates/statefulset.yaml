@@ -38,7 +38,7 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       {{- include "kedge.podSettings" . | nindent 6 }}
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 86400 | int }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 3600 | int }}
       {{- $members := dict "matchLabels" (include "kedge.memberLabels" . | fromYaml) }}
       {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $members }}
       {{- $affinity := .Values.affinity | default dict }}
