@@ -71,6 +71,7 @@ func compareAnswers(request proto.Message, streamed bool, a, b answer) []fieldDi
 			found = append(found, fieldDifference{path, x, y})
 		}
 	}
+	b.status = maskStatus(request, a.status, b.status)
 	add("code", a.status.Code().String(), b.status.Code().String())
 	add("error", maskError(a.status.Message()), maskError(b.status.Message()))
 	add("details", fmt.Sprint(a.status.Details()), fmt.Sprint(b.status.Details()))

@@ -81,6 +81,9 @@ func run() int {
 	if lab.a, err = o.commands(folder, o.a); err == nil {
 		lab.b, err = o.commands(folder, o.b)
 	}
+	if err == nil {
+		referenceRelease, err = releaseOf(lab.b[0])
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 2
@@ -113,7 +116,7 @@ func run() int {
 		} else {
 			g := newGenerator(seed, enabled)
 			g.members = len(lab.a)
-			operations = g.make(o.ops, o.users)
+			operations = referenceRelease.supported(g.make(o.ops, o.users))
 		}
 		start := time.Now()
 		found, steps, err := lab.attempt(operations, counts)

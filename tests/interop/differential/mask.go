@@ -2,11 +2,16 @@ package main
 
 import (
 	"bytes"
+	"errors"
+	"slices"
 	"sort"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -19,6 +24,8 @@ const (
 	withinMargin             // numbers may be 120 apart: seconds that a slow machine takes
 	anyOrder                 // the elements, but not their order
 	tieOrder                 // see maskTies
+	lostLease                // see maskLeases
+	olderError               // see maskStatus
 	oneSpace                 // the texts, with runs of spaces taken for one
 	sortedChunks             // see maskStream
 	prefixOnly               // the text up to its last colon
@@ -63,9 +70,17 @@ var masks = []mask{
 		reason: "random letters, and the index of an entry (see raftIndex)"},
 	{message: "etcdserverpb.RangeResponse", field: "kvs", rule: tieOrder,
 		reason: "kedge sorts stably by key, etcd doesn't: the order among equals, and under a limit which of them are kept"},
+	{message: "etcdserverpb.RangeResponse", field: "kvs", rule: lostLease,
+		reason: "with keys_only, etcd 3.7 omits the lease by accident; kedge returns it, as 3.5 and 3.6 do"},
+	{message: "etcdserverpb.StatusResponse", field: "version", rule: ignored, when: before(etcd37), reason: "kedge reports 3.7"},
+	{message: "etcdserverpb.StatusResponse", field: "dbSizeQuota", rule: ignored, when: before(etcd36), reason: "new in 3.6"},
+	{message: "etcdserverpb.StatusResponse", field: "downgradeInfo", rule: ignored, when: before(etcd36), reason: "new in 3.6"},
+	{message: "etcdserverpb.HashKVResponse", field: "hash_revision", rule: ignored, when: before(etcd36), reason: "new in 3.6"},
 	{message: "(RangeStream)", field: "kvs, count, more", rule: sortedChunks,
 		reason: "with a sort target but no order etcd sorts each chunk separately and goes on behind its last pair: some come twice, some never; kedge gives the result of Range"},
 	{message: "(error)", field: "grpc: error unmarshalling request", rule: prefixOnly, reason: "what follows is the text of Go's protobuf library"},
+	{message: "(error)", field: "code", rule: olderError,
+		reason: "etcd 3.5 returns some auth errors with the code Unknown, and checks a transaction's puts before its ranges"},
 	{message: "(event responses)", field: "grouping, header.revision", rule: regrouped,
 		reason: "a watcher that catches up gets revisions in batches; etcd promises the sequence of events and that no revision is cut"},
 	{message: "(RangeStream)", field: "chunks", rule: regrouped, reason: "chunk sizes are the server's choice; the concatenation is compared"},
@@ -84,6 +99,7 @@ func maskPair(request proto.Message, streamed bool, a, b proto.Message) {
 		ra, aok := a.(*pb.RangeResponse)
 		rb, bok := b.(*pb.RangeResponse)
 		if aok && bok {
+			maskLeases(request, ra, rb)
 			maskTies(request, ra, rb)
 			if streamed {
 				maskStream(request, ra, rb)
@@ -188,6 +204,7 @@ func maskTxn(request *pb.TxnRequest, a, b *pb.TxnResponse) {
 		case op.GetRequestRange() != nil:
 			ra, rb := a.Responses[i].GetResponseRange(), b.Responses[i].GetResponseRange()
 			if ra != nil && rb != nil {
+				maskLeases(op.GetRequestRange(), ra, rb)
 				maskTies(op.GetRequestRange(), ra, rb)
 			}
 		case op.GetRequestTxn() != nil:
@@ -195,6 +212,15 @@ func maskTxn(request *pb.TxnRequest, a, b *pb.TxnResponse) {
 			if ta != nil && tb != nil {
 				maskTxn(op.GetRequestTxn(), ta, tb)
 			}
+		}
+	}
+}
+
+// maskLeases clears the leases where etcd 3.7 serves a range from its index.
+func maskLeases(request *pb.RangeRequest, a, b *pb.RangeResponse) {
+	if referenceRelease == etcd37 && request.KeysOnly && request.SortTarget != pb.RangeRequest_VALUE {
+		for _, kv := range slices.Concat(a.Kvs, b.Kvs) {
+			kv.Lease = 0
 		}
 	}
 }
@@ -273,6 +299,22 @@ func number(n int64) string {
 		b[i] = byte(n >> (8 * i))
 	}
 	return string(b[:])
+}
+
+// maskStatus returns b, or a if b is what etcd 3.5 reports in its place.
+func maskStatus(request proto.Message, a, b *status.Status) *status.Status {
+	if referenceRelease != etcd35 {
+		return b
+	}
+	if text, isAuth := strings.CutPrefix(b.Message(), "auth: "); isAuth && b.Code() == codes.Unknown && a.Message() == "etcdserver: "+text {
+		return a
+	}
+	_, isTxn := request.(*pb.TxnRequest)
+	putFailed := errors.Is(b.Err(), rpctypes.ErrGRPCKeyNotFound) || errors.Is(b.Err(), rpctypes.ErrGRPCLeaseNotFound)
+	if isTxn && putFailed && a.Code() == codes.OutOfRange {
+		return a
+	}
+	return b
 }
 
 // maskError cuts an error's text where a mask says so.

@@ -218,6 +218,7 @@ func (r *runner) step(op operation) *difference {
 		}
 	}
 	r.resolved = r.clock.resolve(op.request)
+	referenceRelease.adapt(r.resolved)
 	if r.record != nil {
 		r.record(r.resolved)
 	}
