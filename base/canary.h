@@ -24,6 +24,7 @@
     X(NO_TAIL_REPAIR, "a torn tail of the log is left in place")                                                       \
     X(WATCH_REPEATS, "a watch that catches up sees a revision again")                                                  \
     X(PROGRESS_AHEAD, "a progress notification is sent before the events that it covers")                              \
+    X(WATCH_STARVES, "a watch loses events that took long to collect, and starts again")                               \
     X(OLD_LEADER_REVOKES, "a deposed leader keeps revoking leases")                                                    \
     X(LEASES_NOT_EXTENDED, "a new leader counts leases from before its term")                                          \
     X(SNAPSHOT_RESETS_APPLIED, "a snapshot does not advance the applied index")                                        \

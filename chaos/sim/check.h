@@ -137,6 +137,8 @@ void sim_check_event(struct sim *s, struct sim_watch *w, const struct sim_event 
 void sim_check_progress(struct sim *s, struct sim_watch *w, int64_t rev);
 void sim_check_cancelled(struct sim *s, struct sim_watch *w, int64_t compact_revision);
 void sim_check_watches_complete(struct sim *s); /* nothing may be missing */
+/* Lets all watches replay the history from a slow disk. Each stream must make progress. */
+void sim_check_watches_progress(struct sim *s);
 
 /* --- liveness ----------------------------------------------------------------------------------------------------- */
 

@@ -82,3 +82,67 @@ void sim_check_watches_complete(struct sim *s)
         }
     }
 }
+
+/* --- progress ----------------------------------------------------------------------------------------------------- */
+
+/* Work takes no virtual time. To make collecting events slow, history is readable only for an instant in each round. A
+ * round is longer than the hub waits for a stalled stream. */
+enum { SLOW_ROUNDS = 4, SLOW_ROUND_MS = 1500 };
+
+static enum watch_rows rows_wait(void *arg, struct watch_position *from, int64_t to_main, size_t budget,
+                                 watch_visit *visit, void *visit_arg)
+{
+    (void)arg, (void)from, (void)to_main, (void)budget, (void)visit, (void)visit_arg;
+    return WATCH_ROWS_WAIT;
+}
+
+static void set_history_readable(struct sim *s, bool readable)
+{
+    for (unsigned i = 0; i < s->member_count; i++) {
+        struct sim_member *m = &s->members[i];
+        if (m->state == SIM_UP) {
+            struct watch_source source = kv_watch_source(m->kv);
+            source.rows = readable ? source.rows : rows_wait;
+            watch_set_source(m->hub, source);
+            m->dirty = true;
+        }
+    }
+}
+
+/* Is there a stream with events due that has got neither an event nor a cancellation since it started to replay? */
+static bool any_is_silent(struct sim *s, int64_t from)
+{
+    for (int i = 0; i < SIM_WATCHERS; i++) {
+        bool due = false, advanced = false;
+        for (int j = 0; j < SIM_WATCHES; j++) {
+            struct sim_watch *w = &s->watchers[i].watches[j];
+            due |= next_change(&s->check.model, w) != NULL;
+            advanced |= w->resume > from;
+        }
+        if (s->watchers[i].stream != NULL && due && !advanced) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void sim_check_watches_progress(struct sim *s)
+{
+    if (s->result->failed) {
+        return;
+    }
+    int64_t from = s->check.model.compacted > 0 ? s->check.model.compacted + 1 : 1;
+    for (int i = 0; i < SIM_WATCHERS; i++) {
+        sim_watcher_replay(&s->watchers[i], from);
+    }
+    for (int round = 0; round < SLOW_ROUNDS && any_is_silent(s, from); round++) {
+        set_history_readable(s, false);
+        sim_pass(s, s->now_ms + SLOW_ROUND_MS, NULL);
+        set_history_readable(s, true);
+        sim_pass(s, s->now_ms + 1, NULL);
+    }
+    if (any_is_silent(s, from)) {
+        sim_fail(s, "a watch stream from revision %" PRId64 " got no event and no error in %d ms", from,
+                 SLOW_ROUNDS * SLOW_ROUND_MS);
+    }
+}

@@ -151,7 +151,7 @@ static bool has_server_timing(const struct sim_member *m)
 static struct watch_config watch_settings(struct sim_member *m)
 {
     struct random *random = &m->sim->random;
-    return (struct watch_config){
+    struct watch_config config = {
         .progress_interval_ms = 500,
         .prompt_progress = has_server_timing(m),
         .ring_bytes = 500 + random_below(random, 8000),
@@ -160,6 +160,11 @@ static struct watch_config watch_settings(struct sim_member *m)
         .seed = random_next(random),
         .ready = sim_watch_ready,
     };
+    if (m->sim->config.seed % 3 == 1) { /* a single revision exceeds these limits */
+        config.ring_bytes /= 100;
+        config.held_bytes /= 100;
+    }
+    return config;
 }
 
 static struct core_config core_settings(struct sim_member *m)

@@ -243,6 +243,7 @@ static void quiet_end(struct sim *s)
     sim_must(s, leases_gone, QUIET_MS, "leases never expire");
     sim_pass(s, s->now_ms + 5000, NULL);
     sim_check_watches_complete(s);
+    sim_check_watches_progress(s);
 }
 
 static void stop_all(struct sim *s)

@@ -16,7 +16,7 @@
  *                     nobody proposed, or twice
  *   check_history.c   what clients were told is linearizable
  *   check_state.c     rows, leases and hashes are the model's (model.c), which is fed with nothing but the applied log
- *   check_watch.c     each event once, in order, no progress before its events
+ *   check_watch.c     each event once, in order, no progress before its events; no silent stream
  *   check_lease.c     no lease ends sooner than its holder was told
  *   archive.c         a backup and the archived log behind it give the model's hash at any revision
  *   check_liveness.c    a majority that is well commits something soon

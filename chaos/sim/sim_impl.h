@@ -335,6 +335,8 @@ void sim_client_cut(struct sim_client *c); /* the member is gone */
 void sim_watch_init(struct sim_watcher *w);
 void sim_watcher_run(struct sim_watcher *w);
 void sim_watcher_cut(struct sim_watcher *w);
+/* Restarts its watches at this revision. It stays with the member that it tries first, if that one serves. */
+void sim_watcher_replay(struct sim_watcher *w, int64_t revision);
 uint64_t sim_watcher_due(const struct sim_watcher *w);
 void sim_watch_ready(struct watch_stream *stream, void *arg);
 

@@ -79,6 +79,18 @@ void sim_watcher_cut(struct sim_watcher *w)
     w->move_ms = w->sim->now_ms + random_below(&w->sim->random, 200);
 }
 
+void sim_watcher_replay(struct sim_watcher *w, int64_t revision)
+{
+    sim_watcher_cut(w);
+    for (int i = 0; i < SIM_WATCHES; i++) {
+        struct sim_watch *watch = &w->watches[i];
+        watch->resume = watch->position = revision;
+        watch->next = 0;
+    }
+    attach(w);
+    w->move_ms = SIM_NEVER;
+}
+
 /* --- what comes --------------------------------------------------------------------------------------------------- */
 
 static uint64_t digest_kv(const Mvccpb__KeyValue *kv)

@@ -9,6 +9,7 @@
 #include "kv/watch/watch.h"
 
 #define PULL_BYTES ((size_t)64 * 1024)
+#define STALL_MS 30000
 #define JUDGE_AT_ONCE 1000 /* watchers reauthorized per step */
 
 struct watch_call {
@@ -21,6 +22,7 @@ struct watch_call {
     bool ready, held;
     enum { DELAY_NONE, DELAY_RUNNING, DELAY_OVER } delay; /* injected by a failpoint */
     struct loop_timer delay_timer;
+    struct loop_timer stall; /* runs while the hub has more than the client has accepted */
 
     struct list open;  /* in services->watches, or in services->to_reauthorize after an auth change */
     size_t judge_left; /* watchers that remain to be reauthorized */
@@ -104,6 +106,12 @@ static void pull(struct watch_call *watch)
         client_counts_sent(&watch->services->counts, watch_stats(hub).events - events, clock_monotonic_ns() - begun_ns);
     }
     watch_out_reset(&watch->out);
+    struct loop *loop = watch->services->loop;
+    if (watch->ready) {
+        loop_timer_set(loop, &watch->stall, loop_now_ms(loop) + STALL_MS);
+    } else {
+        loop_timer_stop(loop, &watch->stall);
+    }
     if (watch->held && !watch_stream_full(watch->stream)) {
         watch->held = false;
         call_resume(watch->call);
@@ -270,8 +278,22 @@ static void close_watch(struct watch_call *watch)
     list_remove(&watch->node);
     list_remove(&watch->open);
     loop_timer_stop(watch->services->loop, &watch->delay_timer);
+    loop_timer_stop(watch->services->loop, &watch->stall);
     watch_stream_close(watch->stream);
     watch_out_free(&watch->out);
+}
+
+static void stalled(struct loop_timer *timer)
+{
+    struct watch_call *watch = container_of(timer, struct watch_call, stall);
+    struct loop *loop = watch->services->loop;
+    if (!watch_stream_hoards(watch->stream)) {
+        loop_timer_set(loop, timer, loop_now_ms(loop) + STALL_MS);
+        return;
+    }
+    close_watch(watch);
+    call_fail_text(watch->call, GRPC_UNAVAILABLE,
+                   "the client stopped reading a large watch response while memory was short: resume the watch");
 }
 
 void service_watch_fail(struct services *services, bool (*chosen)(const struct call *call), int error)
@@ -321,6 +343,8 @@ static void open_watch(void *service, struct call *call)
     struct auth_who who;
     (void)access_who(services, call, &who);
     list_push_back(&services->watches, &watch->open);
+    watch->stall.fire = stalled;
+    watch->out.may_split = true;
     watch->watcher.ready = become_ready;
     watch->stream = watch_stream_open(core_watch(services->core), &watch->watcher, core_now_ms(services->core));
     call->state = watch;

@@ -96,7 +96,7 @@ bool watch_holds_compaction(struct watch_hub *h, int64_t revision);
  * again now. */
 bool watch_step(struct watch_hub *h, uint64_t now_ms, size_t budget);
 bool watch_busy(const struct watch_hub *h);            /* would watch_step do something now? */
-uint64_t watch_deadline(const struct watch_hub *h);    /* ms of the next progress notification; UINT64_MAX = none */
+uint64_t watch_deadline(const struct watch_hub *h);    /* ms of the next timed work; UINT64_MAX = none */
 size_t watch_backlog_bytes(const struct watch_hub *h); /* published, not yet fanned out: apply pauses above a limit */
 void watch_source_ready(struct watch_hub *h);          /* after WATCH_ROWS_WAIT */
 
@@ -141,6 +141,9 @@ void watch_progress(struct watch_stream *s);
 void watch_progress_wanted(struct watch_hub *h);
 /* True if too many control responses are unread. Stop reading the stream's requests until a pull makes it false. */
 bool watch_stream_full(const struct watch_stream *s);
+/* True if the stream is in the middle of a large response, while such responses for other events already exceed
+ * held_bytes. Only closing the stream frees that memory, so close it if its client has stopped reading. */
+bool watch_stream_hoards(const struct watch_stream *s);
 
 struct watch_stream_info {
     size_t watchers, behind; /* behind: the number of unsynced watchers */
@@ -165,13 +168,14 @@ struct watch_out {
     struct buffer bytes;
     struct watch_cut *cuts;
     size_t cut_count, cut_capacity;
-    size_t total; /* total bytes, including the cuts */
-    size_t messages;
+    size_t total;    /* total bytes, including the cuts */
+    size_t messages; /* that start in this output */
+    bool may_split;  /* set by the owner: a large message may continue in the next pull */
 };
 void watch_out_reset(struct watch_out *out); /* drops the references and empties it; keeps memory for reuse */
 void watch_out_free(struct watch_out *out);
 
-/* Appends whole messages until `out` holds at least max_bytes or the queue is empty. True: more is ready, so pull again
+/* Appends messages until `out` holds at least max_bytes or the queue is empty. True: more is ready, so pull again
  * when flow control allows. False: `ready` is called when there is more. */
 bool watch_pull(struct watch_stream *s, struct watch_out *out, size_t max_bytes);
 

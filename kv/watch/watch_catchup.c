@@ -18,8 +18,6 @@
 #define ROW_WORK 4
 #define GROUP_WORK 2
 #define OFFER_WORK 2
-/* A stream counts as stalled if it is not pulled for this long. */
-#define STALLED_MS 1000
 
 static int64_t compacted(const struct watch_hub *h)
 {
@@ -167,8 +165,7 @@ static void sweep_stop(struct watch_hub *h)
     h->sweep.gathered = 0;
 }
 
-/* Stops the sweep in the middle of a revision, and removes that revision's queued events. */
-static void sweep_abort(struct watch_hub *h)
+void watch_sweep_abort(struct watch_hub *h)
 {
     list_each(node, &h->sweeping)
     {
@@ -182,6 +179,7 @@ static void sweep_abort(struct watch_hub *h)
     }
     drop_partial(h);
     sweep_stop(h);
+    watch_flush_touched(h, WATCH_BY_SWEEP);
 }
 
 /* Adds waiting groups to the next sweep, in slices. After the last, the sweep starts at their lowest position. */
@@ -392,7 +390,7 @@ size_t watch_sweep_step(struct watch_hub *h, size_t budget)
             }
             sweep_rejoin(h);
         } else if (s->at.main < oldest_readable(h)) {
-            sweep_abort(h); /* the next sweep cancels the groups whose history is compacted */
+            watch_sweep_abort(h); /* the next sweep cancels the groups whose history is compacted */
         } else if (!sweep_history(h)) {
             break;
         }
@@ -412,7 +410,6 @@ static bool overlaps(const struct watch_target *t, struct bytes key, struct byte
 
 void watch_lag_range(struct watch_hub *h, struct bytes key, struct bytes end)
 {
-    sweep_abort(h);
     list_each(node, &h->streams)
     {
         struct watch_stream *s = container_of(node, struct watch_stream, all);
@@ -425,16 +422,17 @@ void watch_lag_range(struct watch_hub *h, struct bytes key, struct bytes end)
             }
         }
     }
-    watch_flush_touched(h, WATCH_BY_SWEEP);
 }
 
 /* --- history that is kept for a bulk delete's watchers ------------------------------------------------------------ */
 
-static bool any_needs_history(const struct watch_hub *h, const struct list *groups)
+/* The groups already have all revisions below `reached`. */
+static bool any_needs_history(const struct watch_hub *h, const struct list *groups, int64_t reached)
 {
     list_each(node, groups)
     {
         int64_t next_rev = container_of(node, struct watch_group, lag)->next_rev;
+        next_rev = next_rev > reached ? next_rev : reached;
         if (next_rev >= h->kept_from && next_rev <= h->kept_to) {
             return true;
         }
@@ -442,25 +440,17 @@ static bool any_needs_history(const struct watch_hub *h, const struct list *grou
     return false;
 }
 
-/* The time counts from the later of the last pull and the last wake-up, so that a long idle time is not a stall. */
-static bool is_stalled(const struct watch_stream *s)
-{
-    uint64_t since_ms = s->pulled_ms > s->woken_ms ? s->pulled_ms : s->woken_ms;
-    return !s->idle && s->hub->now_ms >= since_ms + STALLED_MS;
-}
-
-/* Does any group still need a revision from kept_from to kept_to? A group is parked only while its stream holds events,
- * so by_pull has all streams that matter. */
+/* Does any group still need a revision from kept_from to kept_to? */
 static bool history_is_needed(const struct watch_hub *h)
 {
-    bool swept = h->sweep.active && h->sweep.at.main > h->kept_to;
-    if (any_needs_history(h, &h->waiting) || (!swept && any_needs_history(h, &h->sweeping))) {
+    if (any_needs_history(h, &h->waiting, 0) ||
+        any_needs_history(h, &h->sweeping, h->sweep.active ? h->sweep.at.main : 0)) {
         return true;
     }
-    list_each(node, &h->by_pull)
+    list_each(node, &h->streams)
     {
-        const struct watch_stream *s = container_of(node, struct watch_stream, by_pull);
-        if (!is_stalled(s) && any_needs_history(h, &s->parked)) {
+        const struct watch_stream *s = container_of(node, struct watch_stream, all);
+        if (!watch_is_stalled(s) && any_needs_history(h, &s->parked, 0)) {
             return true;
         }
     }
@@ -485,51 +475,4 @@ bool watch_holds_compaction(struct watch_hub *h, int64_t revision)
     }
     h->kept_from = h->kept_to = 0;
     return false;
-}
-
-/* --- eviction ----------------------------------------------------------------------------------------------------- */
-
-/* Removes the unstarted events from a stream's queue, and makes their groups lag from the first removed revision.
- * Progress responses after them would be premature, so they are removed too. A stream that is being read keeps its
- * first item, so that it makes progress even when memory is short. */
-static void rewind_stream(struct watch_stream *s)
-{
-    struct watch_hub *h = s->hub;
-    h->evictions++;
-    struct watch_item **at = &s->head, *item;
-    while (*at != NULL && (*at)->kind != WATCH_ITEM_EVENTS) {
-        at = &(*at)->next;
-    }
-    if (*at != NULL && (s->cursor != NULL || h->now_ms < s->pulled_ms + STALLED_MS)) {
-        (*at)->group->open = NULL; /* the kept item must not grow */
-        at = &(*at)->next;
-    }
-    while ((item = *at) != NULL) {
-        if (item->kind == WATCH_ITEM_BYTES || item->kind == WATCH_ITEM_COMPACTED) {
-            at = &item->next;
-            continue;
-        }
-        *at = item->next;
-        if (item->kind == WATCH_ITEM_EVENTS && item->group->state != WATCH_DEAD &&
-            item->group->evicted != h->evictions && item->segment_count > 0 && !item->group->compacted) {
-            item->group->evicted = h->evictions;
-            watch_park(item->group, item->segments[0].batch->rev);
-        }
-        watch_item_free(s, item);
-    }
-    s->tail = at;
-}
-
-/* A stream that is not pulled keeps batches alive after the ring has dropped them. Above the memory limit, the least
- * recently pulled streams release theirs. This runs only between batches, when no item is half built. */
-void watch_evict(struct watch_hub *h)
-{
-    if (h->fan.batch != NULL || h->sweep.partial != NULL || h->sweep.ring != NULL) {
-        return;
-    }
-    while (h->held > h->ring.bytes + h->config.held_bytes && !list_empty(&h->by_pull)) {
-        struct watch_stream *s = list_first(&h->by_pull, struct watch_stream, by_pull);
-        list_remove(&s->by_pull);
-        rewind_stream(s);
-    }
 }

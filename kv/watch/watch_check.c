@@ -76,6 +76,7 @@ static void check_streams(const struct watch_hub *h)
 void watch_check(const struct watch_hub *h, bool whole)
 {
     check_ring(h);
+    CHECK(h->sending <= h->held);
     CHECK(h->slow_watchers <= h->watchers && h->watchers <= h->by_id.count);
     if (whole) {
         heap_check(&h->progress);

@@ -53,7 +53,6 @@ static void sweep_drop(struct watch_hub *h)
     if (h->sweep.ring != NULL) {
         watch_batch_unref(h->sweep.ring);
     }
-    h->sweep = (struct watch_sweep){.number = h->sweep.number, .targets = h->sweep.targets};
 }
 
 void watch_hub_free(struct watch_hub *h)
@@ -170,6 +169,14 @@ static bool may_grow(const struct watch_item *item, int by)
            item->cost < CATCH_UP_BYTES;
 }
 
+/* A full stream still accepts the batch that it queued last. Otherwise, each of its groups would need a sweep of its
+ * own through a large revision. */
+static bool accepts(const struct watch_stream *s, const struct watch_batch *batch)
+{
+    return s->cost < s->hub->config.stream_credit_bytes ||
+           watch_item_last(container_of(s->tail, struct watch_item, next)) == batch;
+}
+
 /* Queues one event for the group, or parks the group at this revision if its stream's buffer is full. Once the first
  * event of a revision is queued, all of them are. */
 void watch_offer(struct watch_group *g, struct watch_batch *batch, uint32_t event, int by)
@@ -180,7 +187,7 @@ void watch_offer(struct watch_group *g, struct watch_batch *batch, uint32_t even
     }
     struct watch_item *item = g->open;
     bool begun = item != NULL && watch_item_last(item) == batch;
-    if (!begun && s->cost >= s->hub->config.stream_credit_bytes) {
+    if (!begun && !accepts(s, batch)) {
         watch_park(g, batch->rev);
         return;
     }
@@ -303,8 +310,9 @@ bool watch_busy(const struct watch_hub *h)
 uint64_t watch_deadline(const struct watch_hub *h)
 {
     const struct heap_node *first = heap_min(&h->progress);
-    uint64_t prompt = watch_prompt_deadline(h);
-    return first != NULL && first->key < prompt ? first->key : prompt;
+    uint64_t prompt = watch_prompt_deadline(h), evict = watch_evict_deadline(h);
+    uint64_t at = prompt < evict ? prompt : evict;
+    return first != NULL && first->key < at ? first->key : at;
 }
 
 size_t watch_backlog_bytes(const struct watch_hub *h)
@@ -317,16 +325,16 @@ void watch_source_ready(struct watch_hub *h)
     h->source_waits = false;
 }
 
-/* Finishes the fan-out, and then makes the watchers of [key, end) continue from history. */
+/* Finishes the fan-out, and then makes the watchers of [key, end) continue from history. A running sweep goes on:
+ * if every bulk delete restarted it, it might never get through a large revision. */
 static void leave_ring(struct watch_hub *h, int64_t published, struct bytes key, struct bytes end)
 {
+    h->sweep.rejoining = false;
     while (h->fanned < h->published) {
-        h->sweep.rejoining = false;
         fan_step(h, SIZE_MAX);
     }
     CHECK(h->backlog == 0, "%zu bytes are left of what was fanned out", h->backlog);
     watch_lag_range(h, key, end);
-    sweep_drop(h);
     h->published = h->fanned = published;
     watch_ring_clear(&h->ring, published + 1);
 }
@@ -334,6 +342,7 @@ static void leave_ring(struct watch_hub *h, int64_t published, struct bytes key,
 void watch_restore(struct watch_hub *h)
 {
     CHECK(!h->publishing, "the store is replaced while a revision is published");
+    watch_sweep_abort(h);
     /* The published events are committed, so they are valid in the new store too. */
     leave_ring(h, watch_now(h), (struct bytes){0}, (struct bytes){0});
     h->kept_from = h->kept_to = 0;

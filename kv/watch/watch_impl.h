@@ -3,7 +3,8 @@
  *     watch_event.c    batches: the encoded events of one revision; the ring of recent ones
  *     watch_index.c    finds a key's watchers: a hash table for single keys, an interval tree for ranges
  *     watch_hub.c      publishing, fan-out in slices, the order of work
- *     watch_catchup.c  unsynced watchers: parking, the sweep through history and ring, rejoining, eviction
+ *     watch_catchup.c  unsynced watchers: parking, the sweep through history and ring, rejoining
+ *     watch_evict.c    the memory limit for queued events
  *     watch_stream.c   streams and watchers: create, cancel, close, progress
  *     watch_prompt.c   progress notifications that follow a progress request
  *     watch_queue.c    a stream's send queue
@@ -60,6 +61,8 @@ struct watch_batch {
     size_t block_used;      /* bytes used in the newest block */
     size_t bytes;           /* memory that it holds */
     size_t published_bytes; /* `bytes` when it was published, which counts in the hub's backlog */
+    size_t senders;         /* streams whose `sending` it is */
+    size_t sending_bytes;   /* `bytes` when the first of them started, which counts in the hub's `sending` */
 };
 
 struct watch_batch *watch_batch_new(struct watch_hub *h, int64_t rev);
@@ -199,6 +202,26 @@ struct watch_item {
     bool prompt; /* a prompt PROGRESS, which is dropped if events have reached its revision */
 };
 
+#define WATCH_HEADER_BYTES 46
+
+/* A position among an item's events. */
+struct watch_place {
+    uint32_t segment, event;
+};
+
+/* One watcher's response for the stream's first item. A large one takes many pulls, and its length is sent first. So it
+ * has a copy of all that decides its content: the watcher may be canceled meanwhile, and the store compacted. */
+struct watch_response {
+    const struct watch_item *item;
+    int64_t watch_id, next_rev;
+    int64_t prev_after; /* events after this revision get their prev_kv */
+    bool no_put, no_delete;
+    uint8_t header[WATCH_HEADER_BYTES];
+    size_t header_len;
+    struct watch_place at;
+    size_t left, left_in_message; /* events still to write: in all, and in the current message or fragment */
+};
+
 struct watch_stream {
     struct watch_hub *hub;
     void *arg;
@@ -233,6 +256,10 @@ struct watch_stream {
         int64_t rev;       /* progress up to here was queued for all progress_notify watchers */
         size_t queued;     /* prompt items in the queue */
     } prompt;
+    struct watch_response response;
+    struct watch_batch *sending; /* the first item's last batch, once a response for it has been split */
+    unsigned stalls;             /* how often eviction has taken its first events */
+    bool rewound;                /* its groups stay parked until the item that eviction kept is pulled */
     bool idle, closed;
 };
 
@@ -278,6 +305,7 @@ struct watch_hub {
     bool publishing;
     struct watch_ring ring;
     size_t held;      /* bytes of all batches */
+    size_t sending;   /* bytes of the batches of split responses, which eviction cannot free */
     size_t looked_up; /* bytes of prev_kv read since the last watch_look_up_work */
     struct watch_fan fan;
     struct watch_sweep sweep;
@@ -296,6 +324,7 @@ struct watch_hub {
         bool retry;          /* a round is needed even without a new revision */
     } prompt;
     uint64_t evictions;
+    uint64_t stall_check_ms;       /* when eviction next looks for stalled streams */
     struct watch_item *free_items; /* kept for reuse, up to a limit */
     size_t free_item_count;
 };
@@ -316,11 +345,12 @@ static inline const struct watch_batch *watch_item_last(const struct watch_item 
 {
     return item->segment_count == 0 ? NULL : item->segments[item->segment_count - 1].batch;
 }
+/* Marks the first item as partly sent. It then no longer fills the stream's buffer, so that later events are queued. */
+void watch_item_split(struct watch_stream *s);
 void watch_wake(struct watch_stream *s);
 void watch_touch(struct watch_stream *s, int by);
 void watch_flush_touched(struct watch_hub *h, int by);
 /* Encodes ResponseHeader as field 1 of a message; at most WATCH_HEADER_BYTES. */
-#define WATCH_HEADER_BYTES 46
 size_t watch_encode_header(const struct watch_hub *h, int64_t rev, uint8_t *out);
 /* The fields of a WatchResponse without events. reason may be NULL; header_rev 0 omits the header's revision. */
 struct watch_control {
@@ -369,11 +399,17 @@ uint64_t watch_prompt_deadline(const struct watch_hub *h);
 void watch_park(struct watch_group *g, int64_t rev);
 void watch_unpark(struct watch_stream *s);
 size_t watch_sweep_step(struct watch_hub *h, size_t budget); /* returns the budget used */
-void watch_evict(struct watch_hub *h);
-/* Aborts the sweep, and makes the live groups that watch a key in [key, end) lag, so that they read from history. An
+/* Stops the sweep in the middle of a revision, and removes that revision's queued events. */
+void watch_sweep_abort(struct watch_hub *h);
+/* Makes the live groups that watch a key in [key, end) lag, so that they read from history. An
  * empty end means to the last key. */
 void watch_lag_range(struct watch_hub *h, struct bytes key, struct bytes end);
 /* Keeps history from this revision on for the groups that watch_lag_range has just made lag. */
 void watch_keep_history(struct watch_hub *h, int64_t revision);
+
+/* watch_evict.c */
+bool watch_is_stalled(const struct watch_stream *s);
+void watch_evict(struct watch_hub *h);
+uint64_t watch_evict_deadline(const struct watch_hub *h);
 
 #endif

@@ -9,6 +9,9 @@ enum { TAG_WATCH_ID = 0x10, TAG_FRAGMENT = 0x38, TAG_EVENTS = 0x5a };
 
 #define FRAGMENT_MARGIN (512 * 1024)
 #define PREFIX 5
+/* A pull may exceed its size by this factor before it splits a message. Ordinary responses then stay whole, so that
+ * the status of a stream that fails does not follow half a message. */
+#define SPLIT_FACTOR 8
 
 /* --- output ------------------------------------------------------------------------------------------------------- */
 
@@ -52,31 +55,17 @@ static void put_shared(struct watch_out *out, struct shared *owner, size_t offse
 
 /* --- one response ------------------------------------------------------------------------------------------------- */
 
-/* A position among an item's events. */
-struct place {
-    uint32_t segment, event;
-};
-
-struct response {
-    struct watch_stream *stream;
-    const struct watch_item *item;
-    struct watcher *watcher;
-    const uint8_t *header;
-    size_t header_len;
-};
-
 /* Advances *at to the first event that the watcher wants, and returns that event; NULL if there is none. */
-static const struct watch_event *next_event(const struct response *r, struct place *at)
+static const struct watch_event *next_event(const struct watch_response *r, struct watch_place *at)
 {
-    const struct watcher *w = r->watcher;
     for (; at->segment < r->item->segment_count; at->segment++, at->event = 0) {
         const struct watch_segment *segment = &r->item->segments[at->segment];
-        if (segment->batch->rev < w->next_rev) {
+        if (segment->batch->rev < r->next_rev) {
             continue;
         }
         for (; at->event < segment->count; at->event++) {
             const struct watch_event *e = &segment->batch->events[segment->first + at->event];
-            if (!(e->is_delete ? w->no_delete : w->no_put)) {
+            if (!(e->is_delete ? r->no_delete : r->no_put)) {
                 return e;
             }
         }
@@ -84,18 +73,12 @@ static const struct watch_event *next_event(const struct response *r, struct pla
     return NULL;
 }
 
-/* Does this watcher get the event's prev_kv? Not if the previous revision is compacted by now, even if the event still
- * has it, because etcd looks it up only when it sends. */
-static bool has_prev(const struct response *r, const struct place *at, const struct watch_event *e)
+static bool has_prev(const struct watch_response *r, const struct watch_place *at, const struct watch_event *e)
 {
-    if (!r->watcher->prev_kv || e->prev == NULL) {
-        return false;
-    }
-    const struct watch_source *source = &r->stream->hub->config.source;
-    return r->item->segments[at->segment].batch->rev - 1 >= source->compacted(source->arg);
+    return e->prev != NULL && r->item->segments[at->segment].batch->rev > r->prev_after;
 }
 
-static size_t event_len(const struct response *r, const struct place *at, const struct watch_event *e)
+static size_t event_len(const struct watch_response *r, const struct watch_place *at, const struct watch_event *e)
 {
     if (!has_prev(r, at, e)) {
         return watch_event_len(e);
@@ -104,14 +87,14 @@ static size_t event_len(const struct response *r, const struct place *at, const 
     return 1 + varint_size(body) + body;
 }
 
-static void put_head(struct watch_out *out, const struct response *r, size_t events_len, bool fragment)
+static void put_head(struct watch_out *out, const struct watch_response *r, size_t events_len, bool fragment)
 {
     uint8_t head[PREFIX + WATCH_HEADER_BYTES + 16], *p = head + PREFIX;
     memcpy(p, r->header, r->header_len);
     p += r->header_len;
-    if (r->watcher->id != 0) {
+    if (r->watch_id != 0) {
         *p++ = TAG_WATCH_ID;
-        p += varint_put(p, (uint64_t)r->watcher->id);
+        p += varint_put(p, (uint64_t)r->watch_id);
     }
     if (fragment) {
         *p++ = TAG_FRAGMENT;
@@ -125,9 +108,9 @@ static void put_head(struct watch_out *out, const struct response *r, size_t eve
     out->messages++;
 }
 
-static size_t head_len(const struct response *r)
+static size_t head_len(const struct watch_response *r)
 {
-    return r->header_len + (r->watcher->id == 0 ? 0 : 1 + varint_size((uint64_t)r->watcher->id));
+    return r->header_len + (r->watch_id == 0 ? 0 : 1 + varint_size((uint64_t)r->watch_id));
 }
 
 static void put_with_prev(struct watch_out *out, const struct watch_event *e)
@@ -138,12 +121,14 @@ static void put_with_prev(struct watch_out *out, const struct watch_event *e)
     put_shared(out, e->prev, 0, e->prev->len);
 }
 
-/* Writes `count` events from *at on. Events that are adjacent in one block are written together. */
-static void put_events(struct watch_out *out, const struct response *r, struct place *at, size_t count)
+/* Writes the current message's events until `out` has max_bytes. Events that are adjacent in one block are written
+ * together. */
+static void put_events(struct watch_out *out, struct watch_response *r, size_t max_bytes)
 {
+    struct watch_place *at = &r->at;
     struct shared *block = NULL;
     size_t begin = 0, end = 0;
-    for (; count > 0; count--, at->event++) {
+    for (; r->left_in_message > 0 && out->total < max_bytes; r->left_in_message--, r->left--, at->event++) {
         const struct watch_event *e = next_event(r, at);
         bool with_prev = has_prev(r, at, e);
         if (block != NULL && (with_prev || block != e->block || end != e->offset)) {
@@ -166,7 +151,8 @@ static void put_events(struct watch_out *out, const struct response *r, struct p
 }
 
 /* The number of events from `at` on that fit into one fragment below the limit: at least one, and at most `max`. */
-static size_t fragment_count(const struct response *r, struct place at, size_t max, size_t limit, size_t *len)
+static size_t fragment_count(const struct watch_response *r, struct watch_place at, size_t max, size_t limit,
+                             size_t *len)
 {
     size_t count = 0, base = head_len(r) + 2;
     *len = 0;
@@ -183,22 +169,34 @@ static size_t fragment_count(const struct response *r, struct place at, size_t m
     return count;
 }
 
-static void put_fragments(struct watch_out *out, const struct response *r, size_t count, size_t limit)
+static size_t fragment_bytes(const struct watch_hub *h)
 {
-    struct place at = {0};
-    while (count > 0) {
-        size_t len, n = fragment_count(r, at, count, limit, &len);
-        count -= n;
-        put_head(out, r, len, count > 0);
-        put_events(out, r, &at, n);
+    return h->config.max_request_bytes + FRAGMENT_MARGIN;
+}
+
+/* Writes the rest of the stream's response, if there is one. False if it continues in the next pull. */
+static bool continue_response(struct watch_stream *s, struct watch_out *out, size_t max_bytes)
+{
+    struct watch_response *r = &s->response;
+    size_t split_at = out->may_split && max_bytes < SIZE_MAX / SPLIT_FACTOR ? max_bytes * SPLIT_FACTOR : SIZE_MAX;
+    while (r->left > 0) {
+        if (out->total >= split_at) {
+            watch_item_split(s);
+            return false;
+        }
+        if (r->left_in_message == 0) {
+            size_t len;
+            r->left_in_message = fragment_count(r, r->at, r->left, fragment_bytes(s->hub), &len);
+            put_head(out, r, len, r->left_in_message < r->left);
+        }
+        put_events(out, r, split_at);
     }
+    return true;
 }
 
 /* A response must start above every revision that an earlier response or progress notification has covered. */
-static void check_order(const struct response *r, int64_t first)
+static void check_order(const struct watch_stream *s, const struct watcher *w, int64_t first)
 {
-    const struct watcher *w = r->watcher;
-    const struct watch_stream *s = r->stream;
     if (CANARY(WATCH_REPEATS) || CANARY(PROGRESS_AHEAD)) {
         return; /* leave the canary for the simulator to find */
     }
@@ -209,21 +207,29 @@ static void check_order(const struct response *r, int64_t first)
 }
 
 /* No client could receive the response. It would get the same one again if it only lost its stream. */
-static void cancel_too_large(struct watch_out *out, const struct response *r)
+static void cancel_too_large(struct watch_stream *s, struct watcher *w, struct watch_out *out)
 {
     static const char reason[] = "the events of one revision exceed the largest gRPC message; set fragment";
     const struct watch_control control = {
-        .watch_id = r->watcher->id, .header_rev = r->item->rev, .canceled = true, .reason = reason};
+        .watch_id = w->id, .header_rev = s->head->rev, .canceled = true, .reason = reason};
     uint8_t message[WATCH_CONTROL_BYTES + sizeof reason];
-    put_copy(out, message, watch_encode_control(r->stream->hub, &control, message));
+    put_copy(out, message, watch_encode_control(s->hub, &control, message));
     out->messages++;
-    watcher_end(r->watcher);
+    watcher_end(w);
 }
 
-static void put_response(struct watch_out *out, const struct response *r)
+/* An event has no prev_kv if the previous revision is compacted by now, because etcd looks it up only when it sends. */
+static void start_response(struct watch_stream *s, struct watcher *w, struct watch_out *out)
 {
-    struct watcher *w = r->watcher;
-    struct place at = {0};
+    const struct watch_source *source = &s->hub->config.source;
+    struct watch_response *r = &s->response;
+    r->watch_id = w->id;
+    r->next_rev = w->next_rev;
+    r->prev_after = w->prev_kv ? source->compacted(source->arg) : INT64_MAX;
+    r->no_put = w->no_put;
+    r->no_delete = w->no_delete;
+    r->at = (struct watch_place){0};
+    struct watch_place at = {0};
     size_t count = 0, len = 0;
     const struct watch_event *e;
     int64_t first = 0;
@@ -236,22 +242,18 @@ static void put_response(struct watch_out *out, const struct response *r)
     if (count == 0) {
         return;
     }
-    check_order(r, first);
+    check_order(s, w, first);
     w->told = r->item->segments[r->item->segment_count - 1].batch->rev;
     w->progress_due = false;
-    r->stream->hub->delivered += count;
-    size_t limit = r->stream->hub->config.max_request_bytes + FRAGMENT_MARGIN;
-    if (w->fragment && count >= 2 && head_len(r) + len >= limit) {
-        put_fragments(out, r, count, limit);
-        return;
+    s->hub->delivered += count;
+    if (w->fragment && count >= 2 && head_len(r) + len >= fragment_bytes(s->hub)) {
+        r->left = count;
+    } else if (head_len(r) + len > s->hub->config.max_response_bytes) {
+        cancel_too_large(s, w, out);
+    } else {
+        put_head(out, r, len, false);
+        r->left = r->left_in_message = count;
     }
-    if (head_len(r) + len > r->stream->hub->config.max_response_bytes) {
-        cancel_too_large(out, r);
-        return;
-    }
-    put_head(out, r, len, false);
-    at = (struct place){0};
-    put_events(out, r, &at, count);
 }
 
 /* --- items -------------------------------------------------------------------------------------------------------- */
@@ -267,13 +269,12 @@ static bool may_go(const struct watch_hub *h, const struct watch_item *item)
     return last == NULL || (last->sealed && !held_by_sweep(h, item));
 }
 
-/* False if `out` is full. The next call continues with the next watcher. */
+/* False if `out` is full. The next call continues where this one stopped. */
 static bool pull_events(struct watch_stream *s, const struct watch_item *item, struct watch_out *out, size_t max_bytes)
 {
     struct watch_group *g = item->group;
-    uint8_t header[WATCH_HEADER_BYTES];
-    struct response r = {.stream = s, .item = item, .header = header};
-    r.header_len = watch_encode_header(s->hub, item->rev, header);
+    s->response.item = item;
+    s->response.header_len = watch_encode_header(s->hub, item->rev, s->response.header);
     if (s->cursor == NULL) {
         s->cursor = g->watchers.next;
         if (g->open == item) {
@@ -284,9 +285,12 @@ static bool pull_events(struct watch_stream *s, const struct watch_item *item, s
         if (out->total >= max_bytes) {
             return false;
         }
-        r.watcher = container_of(s->cursor, struct watcher, in_group);
+        struct watcher *w = container_of(s->cursor, struct watcher, in_group);
         s->cursor = s->cursor->next;
-        put_response(out, &r);
+        start_response(s, w, out);
+        if (!continue_response(s, out, max_bytes)) {
+            return false;
+        }
     }
     return true;
 }
@@ -310,9 +314,8 @@ static void pull_progress(struct watch_stream *s, const struct watch_item *item,
         }
         w->told = item->rev;
     }
-    uint8_t header[WATCH_HEADER_BYTES];
-    struct response r = {.stream = s, .watcher = w, .header = header};
-    r.header_len = watch_encode_header(s->hub, item->rev, header);
+    struct watch_response r = {.watch_id = w->id};
+    r.header_len = watch_encode_header(s->hub, item->rev, r.header);
     put_head(out, &r, 0, false);
 }
 
@@ -338,7 +341,7 @@ static void note_pull(struct watch_stream *s)
     if (s->cost > 0) {
         list_push_back(&s->hub->by_pull, &s->by_pull);
     }
-    if (s->cost <= s->hub->config.stream_credit_bytes / 2) {
+    if (!s->rewound && s->cost <= s->hub->config.stream_credit_bytes / 2) {
         watch_unpark(s);
     }
 }
@@ -348,7 +351,7 @@ bool watch_pull(struct watch_stream *s, struct watch_out *out, size_t max_bytes)
     struct watch_item *item;
     bool more = false;
     while ((item = s->head) != NULL) {
-        if (out->total >= max_bytes) {
+        if (!continue_response(s, out, max_bytes) || out->total >= max_bytes) {
             more = true;
             break;
         }

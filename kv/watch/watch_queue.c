@@ -76,6 +76,21 @@ void watch_item_free(struct watch_stream *s, struct watch_item *item)
     h->free_item_count++;
 }
 
+void watch_item_split(struct watch_stream *s)
+{
+    struct watch_item *item = s->head;
+    if (s->sending != NULL) {
+        return;
+    }
+    s->cost -= item->cost - ITEM_COST;
+    item->cost = ITEM_COST;
+    s->sending = item->segments[item->segment_count - 1].batch;
+    if (s->sending->senders++ == 0) {
+        s->sending->sending_bytes = s->sending->bytes;
+        s->hub->sending += s->sending->sending_bytes;
+    }
+}
+
 void watch_item_pop(struct watch_stream *s)
 {
     struct watch_item *item = s->head;
@@ -83,7 +98,12 @@ void watch_item_pop(struct watch_stream *s)
     if (s->head == NULL) {
         s->tail = &s->head;
     }
+    if (s->sending != NULL && --s->sending->senders == 0) {
+        s->hub->sending -= s->sending->sending_bytes;
+    }
+    s->sending = NULL;
     s->cursor = NULL;
+    s->rewound = false;
     watch_item_free(s, item);
 }
 

@@ -217,7 +217,8 @@ static void run_turns(struct watched *w, bool client_reads)
     }
 }
 
-/* Watchers 0 to 2 are outside the deleted range. The stream's credit is so small that watchers 4 and 5 are parked. */
+/* Watchers 0 to 2 are outside the deleted range. The stream's credit is so small that one unread put fills it,
+ * and watchers 3 to 5 are parked until the client reads. */
 static void delete_put_and_compact(struct watched *w)
 {
     static const char *const ranges[WATCHERS][2] = {{"a", ""},   {"b", "k"},   {"l", "zz"},
@@ -225,7 +226,7 @@ static void delete_put_and_compact(struct watched *w)
     *w = (struct watched){.now_ms = 60000};
     fill(&w->bed, &purging);
     const struct watch_config config = {
-        .source = kv_watch_source(w->bed.kv), .ready = ready, .stream_credit_bytes = 1000};
+        .source = kv_watch_source(w->bed.kv), .ready = ready, .stream_credit_bytes = 100};
     w->hub = watch_hub_new(&config, 0);
     kv_set_watch(w->bed.kv, w->hub);
     w->stream = watch_stream_open(w->hub, NULL, 0);
@@ -234,6 +235,8 @@ static void delete_put_and_compact(struct watched *w)
                      &(struct watch_request){.key = bytes_str(ranges[i][0]), .range_end = bytes_str(ranges[i][1])});
     }
     pull_all(w);
+    kv_fixture_put(&w->bed, "a", "before", 0);
+    watch_step(w->hub, w->now_ms, 100);
     kv_fixture_delete(&w->bed, "k", kv_fixture_bytes("l"));
     assert_int_equal(watch_stats(w->hub).slow_watchers, 3);
     kv_fixture_put(&w->bed, "a", "after", 0);
@@ -251,7 +254,7 @@ static void close_watched(struct watched *w)
 static void test_a_compaction_cancels_no_watcher_that_was_synced(void **state)
 {
     (void)state;
-    static const size_t expected[WATCHERS] = {1, 0, 0, KEYS + 1, 100, 1};
+    static const size_t expected[WATCHERS] = {2, 0, 0, KEYS + 2, 100, 1};
     struct watched w;
     delete_put_and_compact(&w);
     run_turns(&w, true);
