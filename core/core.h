@@ -305,6 +305,8 @@ struct core_view {
     /* Allows the view to include applied entries that the backend cannot commit. Its position must then not be used for
      * a checkpoint. */
     bool may_be_unstored;
+    /* After 30 s without progress, the view is cut only once it delays another view or costs disk space. */
+    bool patient;
 
     /* out: valid until the view is closed */
     struct backend_read *read;   /* for core_view_work; the core's thread may read only a few records */
@@ -321,6 +323,8 @@ struct core_view {
     struct backend_overlay *unstored; /* applied but uncommitted changes, held until the view is open */
     uint64_t index;
     uint64_t progress_ms, opened_ns;
+    uint64_t recheck_ms;    /* the next check of a patient view that has stalled */
+    uint64_t allowed_bytes; /* the database's size at which that view is cut */
     void (*work_done)(struct core_view *view, int result);
     uint8_t state;
     bool closing;

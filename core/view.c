@@ -13,6 +13,8 @@
 #define MAX_VIEWS 2
 #define MAX_CLIENT_VIEWS 1
 #define STALL_MS 30000
+#define RECHECK_MS 1000
+#define PATIENT_GROWTH_BYTES ((uint64_t)64 << 20)
 #define COMMIT_WAIT_MS 1000    /* how long to wait for a commit to start before using an overlay */
 #define BACKEND_WAIT_MS 300000 /* long, because the first commit may wait for the backend's verification */
 
@@ -222,7 +224,34 @@ void core_view_close(struct core_view *view)
 static uint64_t stalls_at(const struct core_view *view)
 {
     bool counts = view->state == VIEW_OPEN && view->cut != NULL && !view->closing;
-    return counts ? view->progress_ms + STALL_MS : UINT64_MAX;
+    uint64_t at = view->progress_ms + STALL_MS;
+    return !counts ? UINT64_MAX : at > view->recheck_ms ? at : view->recheck_ms;
+}
+
+/* A stalled view may grow the database by a tenth of what the quota leaves, up to PATIENT_GROWTH_BYTES. */
+static uint64_t allowed_bytes(const struct kv_stats *stats)
+{
+    uint64_t tenth = stats->quota_bytes > stats->size_bytes ? (stats->quota_bytes - stats->size_bytes) / 10 : 0;
+    return stats->size_bytes + (stats->quota_bytes > 0 && tenth < PATIENT_GROWTH_BYTES ? tenth : PATIENT_GROWTH_BYTES);
+}
+
+/* Returns true if a stalled view does no harm yet, and schedules its next check. */
+static bool tolerate(struct core_view *view)
+{
+    const struct core *core = view->core;
+    const struct kv_stats stats = kv_stats(core->kv);
+    if (view->recheck_ms <= view->progress_ms + STALL_MS) { /* the first check of this stall */
+        view->allowed_bytes = allowed_bytes(&stats);
+    }
+    view->recheck_ms = core->now_ms + RECHECK_MS;
+    list_each(node, &core->views.waiting)
+    {
+        if (!may_open(container_of(node, struct core_view, node))) {
+            return false;
+        }
+    }
+    bool old_files = core->defragment.old_backend_count > 0 || core->install.retired_count > 0;
+    return !old_files && !core->space.full && stats.size_bytes <= view->allowed_bytes;
 }
 
 static void cut_stalled(struct core *core)
@@ -230,7 +259,7 @@ static void cut_stalled(struct core *core)
     list_each(node, &core->views.open)
     {
         struct core_view *view = container_of(node, struct core_view, node);
-        if (stalls_at(view) <= core->now_ms) {
+        if (stalls_at(view) <= core->now_ms && !(view->patient && tolerate(view))) {
             view->progress_ms = core->now_ms; /* ask again in 30 s if the owner does not close it */
             view->cut(view, ERR_TIMEOUT);
             return; /* the callback may have changed the list; continue in the next turn */

@@ -208,7 +208,7 @@ struct call_part {
  * send at most two messages after it returns false. The first message also sends the response headers. */
 void call_send(struct call *call, const struct call_part *parts, size_t count);
 void call_send_message(struct call *call, const ProtobufCMessage *message);
-/* Queues messages that already have their gRPC prefix (u8 0, u32 BE length). A message may be split across two calls.
+/* Queues messages that already have their gRPC prefix (u8 0, u32 BE length). A message may be split after its prefix.
  * For producers that encode in bulk; they must call call_count_sent themselves. The messages are never compressed. */
 void call_send_framed(struct call *call, const struct call_part *parts, size_t count);
 /* Sends the response headers now (Watch: clients wait for them). No effect the second time. */

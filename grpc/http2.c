@@ -44,25 +44,10 @@ static void set_timer(struct http2 *h)
     const struct server_options *o = &h->server->options;
     uint64_t at = h->ping_deadline_ms != 0 ? h->ping_deadline_ms : h->last_read_ms + o->keepalive_interval_ms;
     uint64_t check = now_ms(h) + (h->draining ? DRAIN_MS : check_ms(h));
-    if ((h->answering > 0 || h->draining) && check < at) {
+    if ((h->answering > 0 || h->streaming || h->draining) && check < at) {
         at = check;
     }
     loop_timer_set(h->server->loop, &h->timer, at);
-}
-
-/* Resets streams whose client has stopped reading the response. They hold memory, admission slots and revision pins. */
-static void cut_stalled(struct http2 *h)
-{
-    uint64_t now = now_ms(h);
-    list_each(node, &h->streams)
-    {
-        struct stream *s = container_of(node, struct stream, node);
-        if (s->phase == STREAM_ENDED && !s->finished && now - s->progress_ms >= h->server->options.answer_timeout_ms) {
-            stream_drop_source(s);
-            nghttp2_submit_rst_stream(h->session, NGHTTP2_FLAG_NONE, s->id, NGHTTP2_CANCEL);
-            http2_flush(h);
-        }
-    }
 }
 
 static void final_goaway(struct http2 *h)
@@ -80,7 +65,7 @@ static void on_timer(struct loop_timer *timer)
     struct http2 *h = container_of(timer, struct http2, timer);
     const struct server_options *o = &h->server->options;
     uint64_t now = now_ms(h);
-    cut_stalled(h);
+    stalled_check(h);
     if (h->draining) {
         final_goaway(h);
     }
@@ -348,7 +333,7 @@ static size_t produce(struct connection *connection, uint8_t *out, size_t cap)
         connection_close(connection);
         return 0;
     }
-    if (h->answering > 0 && h->timer.node.key > now_ms(h) + check_ms(h)) {
+    if ((h->answering > 0 || h->streaming) && h->timer.node.key > now_ms(h) + check_ms(h)) {
         set_timer(h);
     }
     end_if_over(h);

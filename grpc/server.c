@@ -259,6 +259,7 @@ struct server *server_new(struct loop *loop, const struct server_options *option
     list_init(&server->sessions);
     list_init(&server->pool);
     list_init(&server->resumed);
+    list_init(&server->paused);
     request_memory_init(&server->request_memory, loop);
     set_defaults(server);
     http2_globals(server);

@@ -30,7 +30,7 @@ struct server_options {
     uint64_t keepalive_min_time_ms;  /* more frequent client pings count as violations; 0 = 5 s */
     uint64_t keepalive_interval_ms;  /* server PING after this idle time; 0 = 2 h */
     uint64_t keepalive_timeout_ms;   /* close the connection if that PING gets no ack in this time; 0 = 20 s */
-    uint64_t answer_timeout_ms;      /* abort if the client reads nothing of a response for this long; 0 = 30 s */
+    uint64_t answer_timeout_ms;      /* a client that reads nothing for this long is stalled; 0 = 30 s */
     size_t max_connections;          /* 0 = no limit */
     struct server_lane lanes[CALL_LANES];
     struct http1_options http1; /* its `handle` serves all non-gRPC requests; NULL = respond with 404 */

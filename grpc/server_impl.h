@@ -61,6 +61,8 @@ struct server {
     struct request_memory request_memory;
     struct lane lanes[CALL_LANES];
     struct list resumed; /* of stream.resume_node: streams on which call_resume was called */
+    struct list paused;  /* of stream.paused_node, longest paused first (stalled.c) */
+    size_t paused_bytes;
     struct loop_hook hook;
     struct pool memory; /* allocator for the nghttp2 sessions */
     nghttp2_session_callbacks *callbacks;
@@ -122,7 +124,8 @@ struct http2 {
     bool sent_since_ping;      /* DATA or HEADERS were sent since the client's last ping; resets `strikes` */
     unsigned strikes;
     bool draining, goaway_final;
-    bool late; /* writing stopped because this event loop iteration ran out of time */
+    bool streaming; /* a running server-streaming call may have unsent messages */
+    bool late;      /* writing stopped because this event loop iteration ran out of time */
     enum http2_speech speech;
 };
 
@@ -195,8 +198,10 @@ struct stream {
     uint64_t source_left;
     enum grpc_code code;
     struct bytes text; /* percent-encoded, in the arena */
-    bool headers_sent, deferred, answered, trailers_sent, finished, was_full;
+    bool headers_sent, deferred, answered, trailers_sent, finished, was_full, was_reset;
     uint64_t progress_ms;
+    struct list paused_node;
+    size_t paused_bytes; /* its share of server.paused_bytes; 0 = not paused */
     size_t sent_bytes;
     struct loop_timer deadline;
 };
@@ -254,6 +259,10 @@ void stream_fail_text(struct stream *stream, enum grpc_code code, const char *fo
 void stream_refuse(struct stream *stream, const char *http_status, enum grpc_code code, struct bytes text);
 void stream_sent_end(struct stream *stream); /* called after END_STREAM was sent */
 void stream_drop_source(struct stream *stream);
+
+/* --- stalled.c ---------------------------------------------------------------------------------------------------- */
+void stalled_check(struct http2 *http2);    /* pauses or resets the streams whose client reads nothing */
+void stalled_forget(struct stream *stream); /* the stream has made progress, or is closed */
 
 /* --- lane.c ------------------------------------------------------------------------------------------------------- */
 bool lane_take(struct stream *stream); /* admits the call, or queues it and returns false */

@@ -427,6 +427,7 @@ void stream_closed(struct stream *s, int reason)
     }
     stream_drop_source(s);
     lane_give(s);
+    stalled_forget(s);
     loop_timer_stop(server->loop, &s->deadline);
     list_remove(&s->resume_node);
     call_count_over(&s->call, s->code, server->loop->now_ns);

@@ -177,6 +177,7 @@ static ssize_t read_payload(nghttp2_session *session, int32_t id, uint8_t *buf, 
         return NGHTTP2_ERR_DEFERRED;
     }
     s->progress_ms = loop_now_ms(h->server->loop);
+    stalled_forget(s);
     h->sent_since_ping = true;
     return (ssize_t)n;
 }
@@ -374,6 +375,10 @@ static void finish(struct call *call, enum grpc_code code, const char *text)
 static void send_parts(struct call *call, const struct call_part *parts, size_t count)
 {
     struct stream *s = of(call);
+    if (call->route->kind == CALL_SERVER_STREAM && s->out.total == 0) {
+        s->http2->streaming = true;
+        s->progress_ms = loop_now_ms(s->http2->server->loop);
+    }
     size_t length = 0;
     for (size_t i = 0; i < count; i++) {
         length += parts[i].bytes.len;

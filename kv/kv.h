@@ -304,9 +304,10 @@ struct kv_pin {
 
 /* A range read. Start it and resolve it in slices, which yields count, more and the exact length of the encoded kvs.
  * Then read the bytes in slices. Its revision is pinned, so compaction's deletes wait for kv_range_end. The caller
- * therefore ends it after 30 s without progress. The caller owns it, and zeroes it before the start. */
+ * therefore ends it if its client stops reading. The caller owns it, and zeroes it before the start. */
 struct kv_range {
     /* out, after start: */
+    struct kv *kv;
     int64_t header_revision; /* current revision at the read */
     int64_t revision;        /* the revision that is read */
     /* out, after kv_range_resolve returned KV_DONE */
@@ -316,7 +317,6 @@ struct kv_range {
     uint64_t kvs_bytes; /* exact length of all `kvs` fields: tag 0x12, varint length, KeyValue, one after the other */
 
     /* private */
-    struct kv *kv;
     struct kv_pin pin;
     struct kv_range_work *work;
 };

@@ -120,6 +120,7 @@ static int open_view(struct snapshot_stream *feed, struct core *core, bool for_c
                                .closed = closed,
                                .owner = feed,
                                .for_client = for_client,
+                               .patient = feed->patient,
                                .may_be_unstored = for_client};
     int error = core_view_open(core, view, 0);
     if (error != 0) {

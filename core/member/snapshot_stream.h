@@ -4,7 +4,7 @@
  * The file's layout is computed first, so that its size is known. The worker then produces one chunk at a time. Two
  * chunks are in memory: one is produced while the receiver has the other, so the receiver sets the pace. A receiver
  * may keep a chunk as long as it likes, for example to retry an upload. A receiver that takes nothing for 30 s loses
- * the view.
+ * the view, unless it is patient.
  *
  * Thread: the core's. */
 #ifndef CORE_MEMBER_SNAPSHOT_STREAM_H
@@ -41,11 +41,12 @@ struct snapshot_consumer {
     void (*closed)(struct snapshot_stream *feed);
 };
 
-/* The owner embeds this, zeroes it and sets the first three fields. */
+/* The owner embeds this, zeroes it and sets the first four fields. */
 struct snapshot_stream {
     const struct snapshot_consumer *target;
     size_t piece_blobs; /* blobs per chunk; larger chunks delay the worker's other jobs for longer */
     bool checksum;
+    bool patient; /* see core_view.patient */
 
     struct core_view *view;        /* readable once `opened` is called */
     struct snapshot_chunk reading; /* snapshot_stream_read's current chunk; has the checksum at the end */

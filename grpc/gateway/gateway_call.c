@@ -5,7 +5,6 @@
 #include "base/net/http/http1_parse.h"
 #include "base/os/clock.h"
 #include "grpc/call_counts.h"
-#include "grpc/frame.h"
 #include "grpc/gateway/gateway_messages.h"
 #include "grpc/gateway/gateway_requests.h"
 #include "grpc/gateway/gateway_routes.h"
@@ -34,7 +33,7 @@ struct gateway_call {
     struct bytes source_rest;
     struct long_request *decoded;     /* the request of a method that takes one */
     struct gateway_requests requests; /* the requests of a client-streaming method */
-    struct frame_reader frames;       /* splits the output of call_send_framed into messages */
+    struct json_transcoder rest;      /* of a message that call_send_framed has started */
     enum grpc_code code;              /* the final status */
     const char *text;
     struct gateway_client *client; /* NULL = not counted */
@@ -131,7 +130,7 @@ static void done(struct gateway_call *gateway)
     if (gateway->decoded != NULL) {
         long_request_end(gateway->decoded);
     }
-    frame_free(&gateway->frames);
+    json_transcode_free(&gateway->rest);
     if (gateway->freed != NULL) {
         *gateway->freed = true;
     }
@@ -206,7 +205,9 @@ static void source_ready(struct call *call)
 /* Sends the final status: as the last line of a stream, or as the error response of a unary call. */
 static void respond_status(struct gateway_call *gateway, enum grpc_code code, const char *text)
 {
-    if (gateway->call.route->kind != CALL_UNARY) {
+    if (gateway->rest.left > 0) {
+        http1_stream_abort(gateway->request); /* no status can follow half a message */
+    } else if (gateway->call.route->kind != CALL_UNARY) {
         gateway_messages_end(gateway->request, gateway->begun, gateway_status(code), code, text);
     } else {
         gateway_respond_error(gateway->request, gateway_status(code), code, text);
@@ -233,30 +234,25 @@ static void begin(struct call *call)
     }
 }
 
-static void write_message(struct call *call, const struct call_part *parts, size_t count)
-{
-    begin(call);
-    gateway_messages_write(container_of(call, struct gateway_call, call)->request, call->route->response, parts, count);
-}
-
 static void send_parts(struct call *call, const struct call_part *parts, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         count_sent(call, i == 0, parts[i].bytes.len);
     }
-    write_message(call, parts, count);
+    begin(call);
+    gateway_messages_write(container_of(call, struct gateway_call, call)->request, call->route->response, parts, count);
 }
 
 static void send_framed(struct call *call, const struct call_part *parts, size_t count)
 {
-    struct frame_reader *frames = &container_of(call, struct gateway_call, call)->frames;
+    struct gateway_call *gateway = container_of(call, struct gateway_call, call);
+    struct buffer all = {0};
     for (size_t i = 0; i < count; i++) {
-        struct bytes in = parts[i].bytes, message;
-        bool compressed;
-        while (frame_read(frames, &in, &message, &compressed) == FRAME_MESSAGE) {
-            write_message(call, &(struct call_part){.bytes = message}, 1);
-        }
+        buffer_append(&all, parts[i].bytes.data, parts[i].bytes.len);
     }
+    begin(call);
+    gateway_messages_write_framed(gateway->request, call->route->response, &gateway->rest, buffer_bytes(&all));
+    buffer_free(&all);
 }
 
 static void hold(struct call *call)
@@ -500,7 +496,6 @@ void gateway_call_start_stream(struct gateway *gateway, struct http1_request *re
                                const struct gateway_target *target)
 {
     struct gateway_call *owner = new_call(gateway, request, target);
-    owner->frames.limit = UINT32_MAX;
     owner->requests =
         (struct gateway_requests){.gateway = gateway, .call = &owner->call, .request = request, .exhausted = exhausted};
     if (!may_begin(owner, 0)) {

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/pb/pb.h"
+#include "grpc/frame.h"
 #include "grpc/gateway/gateway_socket.h"
 #include "grpc/gateway/json.h"
 
@@ -43,6 +44,45 @@ void gateway_messages_write(struct http1_request *request, const ProtobufCMessag
     buffer_free(&line);
     buffer_free(&encoded);
     arena_free(&arena);
+}
+
+static void write_part(struct http1_request *request, struct json_transcoder *rest, struct bytes part, bool first)
+{
+    struct buffer text = {0};
+    if (first) {
+        buffer_printf(&text, "{\"result\":");
+    }
+    bool valid = json_transcode_feed(rest, part, &text), last = rest->left == 0;
+    CHECK(valid, "failed to decode a streamed response");
+    if (last) {
+        buffer_append(&text, "}\n", http1_upgraded(request) ? 1 : 2);
+        json_transcode_free(rest);
+    }
+    if (http1_upgraded(request)) {
+        struct buffer frame = {0};
+        websocket_write_fragment(&frame, buffer_bytes(&text), first, last);
+        http1_stream_write(request, buffer_bytes(&frame));
+        buffer_free(&frame);
+    } else if (text.len > 0) {
+        http1_stream_write(request, buffer_bytes(&text));
+    }
+    buffer_free(&text);
+}
+
+void gateway_messages_write_framed(struct http1_request *request, const ProtobufCMessageDescriptor *type,
+                                   struct json_transcoder *rest, struct bytes in)
+{
+    while (in.len > 0) {
+        bool first = rest->left == 0;
+        if (first) {
+            CHECK(in.len >= FRAME_HEAD);
+            json_transcode_start(rest, type, get_be32(in.data + 1));
+            in = bytes_skip(in, FRAME_HEAD);
+        }
+        size_t len = in.len < rest->left ? in.len : (size_t)rest->left;
+        write_part(request, rest, bytes_of(in.data, len), first);
+        in = bytes_skip(in, len);
+    }
 }
 
 void gateway_messages_end(struct http1_request *request, bool begun, int status, enum grpc_code code, const char *text)

@@ -13,7 +13,8 @@
 #include "grpc/service/revocation.h"
 
 #define FIRST_CHUNK_ROWS 10
-#define STALL_MS 30000 /* a client that reads nothing for this long loses its pin (architecture.md "pin") */
+/* A client that reads nothing for this long loses its pin (architecture.md "pin") if anything waits for that. */
+#define STALL_MS 5000
 
 struct stream_call {
     struct core_range range;
@@ -152,16 +153,24 @@ static void wait_for_client(struct stream_call *stream)
     loop_timer_set(loop, &stream->stall, loop_now_ms(loop) + STALL_MS);
 }
 
+/* The pin keeps the records of a compacted revision, or a whole database that a snapshot has replaced. In etcd too,
+ * the stream fails once its revision is compacted. */
 static void stalled(struct loop_timer *timer)
 {
     struct stream_call *stream = container_of(timer, struct stream_call, stall);
-    if (call_queued(stream->call) < stream->stalled_bytes) {
+    struct call *call = stream->call;
+    const struct kv *kv = core_kv(stream->services->core);
+    bool compacted = stream->range.range.revision < kv_stats(kv).compact_revision;
+    if (call_queued(call) < stream->stalled_bytes || (!compacted && kv == stream->range.range.kv)) {
         wait_for_client(stream);
         return;
     }
-    struct call *call = stream->call;
     finish(stream);
-    call_fail_text(call, GRPC_CANCELLED, "the client did not read the response for %d s", STALL_MS / 1000);
+    if (compacted) {
+        call_fail(call, ERR_COMPACTED);
+    } else {
+        call_fail_text(call, GRPC_UNAVAILABLE, "a snapshot has replaced the member's database: repeat the request");
+    }
 }
 
 static void run(struct service_task *task)

@@ -170,7 +170,8 @@ void service_snapshot(void *service, struct call *call, const ProtobufCMessage *
     s->services = services;
     s->checked = revocation_revision(services);
     s->begun_ns = clock_monotonic_ns();
-    s->feed = (struct snapshot_stream){.target = &target, .piece_blobs = SNAPSHOT_CHUNK_BLOBS, .checksum = true};
+    s->feed = (struct snapshot_stream){
+        .target = &target, .piece_blobs = SNAPSHOT_CHUNK_BLOBS, .checksum = true, .patient = true};
     call->state = s;
     call->handler = &handler;
     int error = snapshot_stream_open(&s->feed, services->core);

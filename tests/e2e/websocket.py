@@ -31,14 +31,15 @@ class Websocket:
         self.link.sendall(bytes([kind | 128 * last]) + size + mask + bytes(b ^ mask[i % 4] for i, b in enumerate(data)))
 
     def frame(self):
-        """Kind and content; None: the connection has ended."""
+        """Kind and content, with its continuation frames; None: the connection has ended."""
         head = self.input.read(2)
         if len(head) < 2:
             return None
         size = head[1]
         if size > 125:
             size = int.from_bytes(self.input.read(2 if size == 126 else 8), "big")
-        return head[0] & 15, self.input.read(size)
+        content = self.input.read(size)
+        return head[0] & 15, content if head[0] & 128 else content + self.frame()[1]
 
     def receive(self):
         frame = self.frame()

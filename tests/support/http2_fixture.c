@@ -46,8 +46,18 @@ static void put(void *service, struct call *call, const ProtobufCMessage *messag
 
 static void range_stream(void *service, struct call *call, const ProtobufCMessage *message)
 {
-    (void)service, (void)message;
-    call_finish(call, GRPC_OK, "");
+    const Etcdserverpb__RangeRequest *request = (const Etcdserverpb__RangeRequest *)message;
+    if (request->limit > 0) {
+        struct shared *chunk = shared_new((size_t)request->limit);
+        memset(chunk->data, 0, chunk->len);
+        call_send(call, &(struct call_part){.bytes = shared_bytes(chunk), .owner = chunk}, 1);
+        shared_unref(chunk);
+    }
+    if (request->keys_only) {
+        put(service, call, message);
+    } else {
+        call_finish(call, GRPC_OK, "");
+    }
 }
 
 static const struct call_route routes[] = {

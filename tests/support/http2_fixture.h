@@ -15,8 +15,8 @@ struct http2_fixture {
     unsigned cancels; /* of Put and Watch: both stay open until the client ends them */
 };
 
-/* KV/Range answers at once, KV/RangeStream with nothing, KV/Put and Watch/Watch never. For cmocka: *state becomes the
- * bed. */
+/* KV/Range answers at once, KV/Put and Watch/Watch never. KV/RangeStream sends `limit` bytes, if any, and stays open if
+ * keys_only is set. For cmocka: *state becomes the bed. */
 int http2_fixture_open(void **state, struct server_options options);
 int http2_fixture_open_plain(void **state);
 int http2_fixture_close(void **state);

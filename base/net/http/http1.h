@@ -91,6 +91,8 @@ bool http1_writable(struct http1_request *request); /* false above 64 KiB queued
 void http1_stream_want_write(struct http1_request *request);
 /* Applies connection_urgent to the connection of a long-lived streamed response. */
 void http1_urgent(struct http1_request *request, unsigned give_up_ms);
+/* Keeps the kernel from queueing megabytes on the connection, so that on_writable shows a slow reader's progress. */
+void http1_limit_unsent(struct http1_request *request);
 /* The total bytes sent on the connection, and whether output is waiting for the peer. Together they reveal a peer that
  * has stopped reading. */
 uint64_t http1_sent_bytes(const struct http1_request *request);

@@ -1,6 +1,7 @@
 /* Responses of the HTTP/1 server: complete, in queued chunks, or produced directly into the write buffer. */
 #include "base/check.h"
 #include "base/net/http/http1_impl.h"
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -233,6 +234,12 @@ void http1_stream_want_write(struct http1_request *request)
     CHECK(h->streaming);
     h->asked = true;
     connection_flush(h->connection);
+}
+
+void http1_limit_unsent(struct http1_request *request)
+{
+    const int bytes = 128 * 1024;
+    (void)setsockopt(http1_of(request)->connection->fd.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
 }
 
 void http1_urgent(struct http1_request *request, unsigned give_up_ms)

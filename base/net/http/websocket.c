@@ -172,9 +172,9 @@ bool websocket_read(struct websocket *w, enum websocket_frame *frame, struct byt
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
-void websocket_write(struct buffer *out, enum websocket_frame frame, struct bytes content)
+static void write_frame(struct buffer *out, uint8_t first_byte, struct bytes content)
 {
-    uint8_t head[10] = {LAST | (uint8_t)frame};
+    uint8_t head[10] = {first_byte};
     size_t more = content.len <= WEBSOCKET_CONTROL_BYTES ? 0 : content.len <= UINT16_MAX ? 2 : 8;
     head[1] = (uint8_t)(more == 0 ? content.len : more == 2 ? 126 : 127);
     for (size_t i = 0; i < more; i++) {
@@ -184,4 +184,14 @@ void websocket_write(struct buffer *out, enum websocket_frame frame, struct byte
     if (content.len > 0) {
         buffer_append(out, content.data, content.len);
     }
+}
+
+void websocket_write(struct buffer *out, enum websocket_frame frame, struct bytes content)
+{
+    write_frame(out, LAST | (uint8_t)frame, content);
+}
+
+void websocket_write_fragment(struct buffer *out, struct bytes text, bool first, bool last)
+{
+    write_frame(out, (uint8_t)((first ? WEBSOCKET_TEXT : 0) | (last ? LAST : 0)), text);
 }

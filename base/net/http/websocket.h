@@ -41,5 +41,7 @@ static inline size_t websocket_incomplete(const struct websocket *w)
 void websocket_free(struct websocket *w);
 
 void websocket_write(struct buffer *out, enum websocket_frame frame, struct bytes content);
+/* Writes a part of a text message. Only control frames may come between the parts (section 5.4). */
+void websocket_write_fragment(struct buffer *out, struct bytes text, bool first, bool last);
 
 #endif

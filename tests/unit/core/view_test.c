@@ -147,6 +147,45 @@ static void test_a_view_without_progress_is_cut_after_thirty_seconds(void **stat
     core_fixture_close(&bed);
 }
 
+static void stall_patient_view(struct core_fixture *bed, struct bed_view *v)
+{
+    setup_bed(bed);
+    v->view.for_client = true;
+    assert_int_equal(open_view(bed, v), 0);
+    v->view.patient = true;
+    core_fixture_advance(bed, 100000);
+    assert_int_equal(v->cut, 0);
+}
+
+static void test_a_patient_view_is_cut_when_another_waits(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {0};
+    struct bed_view v = {0}, next = {.view.for_client = true};
+    stall_patient_view(&bed, &v);
+    assert_int_equal(open_view(&bed, &next), 0);
+    core_fixture_advance(&bed, 2000);
+    assert_int_equal(v.cut, 1);
+    assert_int_equal(next.opened, 1);
+    core_view_close(&next.view);
+    core_fixture_close(&bed);
+}
+
+static void test_a_patient_view_is_cut_when_the_database_grows(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.quota_bytes = 4000000};
+    struct bed_view v = {0};
+    struct bed_request puts[2] = {0};
+    stall_patient_view(&bed, &v);
+    for (unsigned i = 0; i < 2; i++) {
+        assert_int_equal(core_fixture_put_bytes(&bed, &puts[i], "k", 250000), 0);
+        core_fixture_advance(&bed, 5000);
+        assert_int_equal(v.cut, i);
+    }
+    core_fixture_close(&bed);
+}
+
 static void test_a_view_closed_while_a_job_has_it_ends_with_the_job(void **state)
 {
     (void)state;
@@ -293,6 +332,8 @@ int main(void)
         cmocka_unit_test(test_a_view_has_all_that_was_applied_and_says_where_it_is),
         cmocka_unit_test(test_a_third_view_waits_and_clients_have_one),
         cmocka_unit_test(test_a_view_without_progress_is_cut_after_thirty_seconds),
+        cmocka_unit_test(test_a_patient_view_is_cut_when_another_waits),
+        cmocka_unit_test(test_a_patient_view_is_cut_when_the_database_grows),
         cmocka_unit_test(test_a_view_closed_while_a_job_has_it_ends_with_the_job),
         cmocka_unit_test(test_a_stop_ends_views_that_wait_and_cuts_open_ones),
         cmocka_unit_test(test_a_view_on_a_full_disk_equals_the_view_after_the_commit),

@@ -135,6 +135,38 @@ static void test_answer_that_nobody_takes_is_given_up(void **state)
     assert_false(f->raw.ended);
 }
 
+static void request_stream(struct http2_fixture *f, int32_t id, const char *request)
+{
+    raw_http2_headers(&f->raw, id, 0, POST_TO("/etcdserverpb.KV/RangeStream") GRPC);
+    raw_http2_message(&f->raw, id, END, request, strlen(request));
+}
+
+static void test_last_message_of_a_stream_waits_for_a_slow_reader(void **state)
+{
+    struct http2_fixture *f = *state;
+    close_windows(f);
+    request_stream(f, 1, "\x18\x0a"); /* 10 bytes */
+    assert_string_equal(raw_http2_receive(&f->raw, 400), "HEADERS 1 :status=200 content-type=application/grpc\n");
+    raw_http2_frame(&f->raw, NGHTTP2_WINDOW_UPDATE, 0, 1, "\0\0\1\0", 4);
+    http2_fixture_expect(f, "DATA 1 15 bytes\nHEADERS 1 END_STREAM grpc-status=0 grpc-message=\n");
+}
+
+static void test_longest_paused_stream_is_reset_when_memory_is_short(void **state)
+{
+    static const char request[] = "\x18\x80\x80\x80\x14\x40\x01"; /* 40 MiB, and the call stays open */
+    struct http2_fixture *f = *state;
+    close_windows(f);
+    request_stream(f, 1, request);
+    request_stream(f, 3, request);
+    bool reset = false;
+    for (int i = 0; i < 100 && !reset; i++) {
+        reset = strstr(raw_http2_receive(&f->raw, 300), "RST_STREAM 1 ENHANCE_YOUR_CALM") != NULL;
+    }
+    assert_true(reset);
+    assert_int_equal(f->cancels, 1);
+    assert_int_equal(http2_fixture_streams(f), 1);
+}
+
 static void test_client_that_takes_no_answers_gets_no_more_streams(void **state)
 {
     struct http2_fixture *f = *state;
@@ -215,6 +247,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_peer_that_answers_pings_stays, set_up_impatient, http2_fixture_close),
         cmocka_unit_test_setup_teardown(test_answer_that_nobody_takes_is_given_up, set_up_impatient_for_answers,
                                         http2_fixture_close),
+        cmocka_unit_test_setup_teardown(test_last_message_of_a_stream_waits_for_a_slow_reader,
+                                        set_up_impatient_for_answers, http2_fixture_close),
+        cmocka_unit_test_setup_teardown(test_longest_paused_stream_is_reset_when_memory_is_short,
+                                        set_up_impatient_for_answers, http2_fixture_close),
         TEST(test_client_that_takes_no_answers_gets_no_more_streams),
         TEST(test_unfinished_requests_beyond_the_bound_are_refused),
         TEST(test_stop_is_told_with_two_goaways_and_ends_streams_of_messages),
