@@ -33,6 +33,7 @@ struct world {
     struct watch_stream *streams[STREAMS];
     int ready[STREAMS];
     bool wants_pull[STREAMS];
+    struct buffer received[STREAMS]; /* the start of a split message */
     struct model models[STREAMS][WATCHES];
     uint64_t now_ms;
     size_t events, cancels, progresses, compact_cancels;
@@ -153,8 +154,8 @@ static void check_response(struct world *w, int stream, const Response *r)
 
 static void pull_some(struct world *w, int stream, size_t max_bytes)
 {
-    struct watch_out out = {0};
-    struct buffer all = {0};
+    struct watch_out out = {.may_split = true};
+    struct buffer *all = &w->received[stream];
     struct arena arena = {0};
     if (w->ready[stream] > 0) {
         w->ready[stream] = 0;
@@ -163,12 +164,11 @@ static void pull_some(struct world *w, int stream, size_t max_bytes)
     if (w->wants_pull[stream]) {
         w->wants_pull[stream] = watch_pull(w->streams[stream], &out, max_bytes);
         assert_true(!w->wants_pull[stream] || w->ready[stream] == 0);
-        watch_fixture_flatten(&out, &all);
-        for (const Response *r; (r = watch_fixture_message(&all, &arena)) != NULL;) {
-            check_response(w, stream, r);
+        watch_fixture_flatten(&out, all);
+        while (all->len > 0 && all->len >= 5 + get_be32(all->data + 1)) {
+            check_response(w, stream, watch_fixture_message(all, &arena));
         }
     }
-    buffer_free(&all);
     arena_free(&arena);
     watch_out_free(&out);
 }
@@ -283,16 +283,27 @@ static void random_restore(struct world *w)
     watch_restore(w->hub);
 }
 
+/* A revision whose events the watchers read from history, as after a bulk delete. */
+static void random_unpublished(struct world *w)
+{
+    w->store.hub = NULL;
+    random_change(w, 0);
+    w->store.hub = w->hub;
+    watch_publish_later(w->hub, ++w->store.current, bytes_str("a"), bytes_str("z"));
+}
+
 static void random_action(struct world *w)
 {
     int stream = (int)random_below(&w->random, STREAMS);
     uint64_t what = random_below(&w->random, 1000);
-    if (what < 300) {
+    if (what < 10) {
+        random_unpublished(w);
+    } else if (what < 300) {
         random_txn(w);
     } else if (what < 550) {
         random_step(w);
     } else if (what < 750) {
-        pull_some(w, stream, random_below(&w->random, 3000));
+        pull_some(w, stream, random_below(&w->random, what < 620 ? 10 : 3000));
     } else if (what < 890) {
         random_create(w, stream);
     } else if (what < 950) {
@@ -306,7 +317,8 @@ static void random_action(struct world *w)
         watch_progress_wanted(w->hub);
     } else if (what < 993) {
         int64_t room = w->store.current - w->store.compacted;
-        w->store.compacted += room > 0 ? (int64_t)random_below(&w->random, (uint64_t)room + 1) : 0;
+        int64_t rev = w->store.compacted + (room > 0 ? (int64_t)random_below(&w->random, (uint64_t)room + 1) : 0);
+        w->store.compacted = watch_holds_compaction(w->hub, rev) ? w->store.compacted : rev;
     } else if (what < 996) {
         random_restore(w);
     } else if (what < 998) {
@@ -314,6 +326,7 @@ static void random_action(struct world *w)
         w->streams[stream] = watch_stream_open(w->hub, &w->ready[stream], w->now_ms);
         w->ready[stream] = 0;
         w->wants_pull[stream] = false;
+        w->received[stream].len = 0;
         memset(w->models[stream], 0, sizeof w->models[stream]);
     }
 }
@@ -347,7 +360,7 @@ static void run_world(uint64_t seed, int steps, struct world *totals)
     struct watch_config config = {
         .stream_credit_bytes = 500 + random_below(&w->random, 6000),
         .ring_bytes = 1 + random_below(&w->random, 6000),
-        .held_bytes = 5000 + random_below(&w->random, 10000),
+        .held_bytes = seed % 3 == 0 ? 1 : 5000 + random_below(&w->random, 10000),
         .progress_interval_ms = 300,
         .prompt_progress = seed % 2 == 0,
         .seed = seed,
@@ -367,6 +380,9 @@ static void run_world(uint64_t seed, int steps, struct world *totals)
     totals->events += w->events;
     totals->progresses += w->progresses;
     totals->compact_cancels += w->compact_cancels;
+    for (int i = 0; i < STREAMS; i++) {
+        buffer_free(&w->received[i]);
+    }
     watch_hub_free(w->hub);
     watch_fixture_free(&w->store);
     free(w);
