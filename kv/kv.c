@@ -126,18 +126,20 @@ static void publish_event(struct kv *kv, const struct row *row, bool created)
     }
 }
 
-/* Adds the record to the pending records and the index, and publishes its watch event. */
-static void add_row(struct kv *kv, struct index_key *key, const struct row *row, const struct index_change *change)
+/* Adds the record to the pending records and the index, and publishes its watch event. Returns its key. */
+static struct index_key *add_row(struct kv *kv, struct index_key *key, const struct row *row,
+                                 const struct index_change *change)
 {
     CHECK(kv->applying && change->main == kv->revision + 1, "a key is written outside a write transaction");
     CHECK(!index_range_deleted(kv->index, row_key(row)), "a key is written while a bulk delete covers it");
     index_expect_put_soon(key);
     pending_add(&kv->pending, row);
-    index_put(kv->index, key, row_key(row), change);
+    key = index_put(kv->index, key, row_key(row), change);
     kv->write.sub++;
     quotas_written(&kv->quotas, row_key(row));
     traffic_wrote(kv->config.traffic, row_key(row), row->len);
     publish_event(kv, row, change->version == 1);
+    return key;
 }
 
 /* Attaches the key to this lease, or detaches it if the lease is 0. */
@@ -168,7 +170,8 @@ void kv_write_put(struct kv *kv, struct index_key *key, struct bytes key_bytes, 
     const struct row *row = batch_add_row(kv, revision, false, &fields);
     change.len = row->len;
     bool existed = key != NULL && index_change_live(&key->newest);
-    add_row(kv, key, row, &change);
+    key = add_row(kv, key, row, &change);
+    key->leased = lease != 0;
     move_lease(kv, existed, row_key(row), lease);
 }
 

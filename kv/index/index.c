@@ -183,6 +183,7 @@ struct index_key *index_key_new(struct index *index, struct bytes bytes, const s
     key->history = NULL;
     key->newest = *change;
     key->len = (uint32_t)bytes.len;
+    key->leased = false;
     memcpy(key->data, bytes.data, bytes.len);
     if (!index_change_live(change)) {
         history_begin(index, key);

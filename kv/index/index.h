@@ -40,6 +40,7 @@ struct index_key {
     struct index_history *history; /* older changes; NULL = a live key without any, which compaction skips */
     struct index_change newest;
     uint32_t len;
+    bool leased; /* set by the code that attaches leases; false saves a lookup in the lease table */
     uint8_t data[];
 };
 

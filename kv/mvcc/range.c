@@ -430,7 +430,7 @@ static void cut_to_limit(struct kv_range *range)
 static int find_lease(struct kv_range *range, struct range_item *item, size_t *budget)
 {
     if (range_lease_is_current(range, item)) {
-        item->lease = lease_of(range->kv->leases, index_key_bytes(item->key));
+        item->lease = item->key->leased ? lease_of(range->kv->leases, index_key_bytes(item->key)) : 0;
         return 0;
     }
     struct row_fields fields;

@@ -208,6 +208,7 @@ bool index_cache_catch_up(struct index_cache *cache, struct backend_read *read, 
 void index_cache_attach_leases(const struct index_cache *cache, struct lease_table *leases)
 {
     for (size_t i = 0; i < cache->lent_count; i++) {
+        cache->lent[i].key->leased = true;
         lease_attach(leases, cache->lent[i].lease, index_key_bytes(cache->lent[i].key));
     }
 }

@@ -15,7 +15,7 @@ enum { NOTES = 64, AHEAD = 16, NOTE_KEY_BYTES = 96 };
 
 /* A key that refers to a lease. It is attached later, when the leases are loaded. */
 struct attachment {
-    const struct index_key *key;
+    struct index_key *key;
     int64_t main;
     int64_t lease;
 };
@@ -96,7 +96,7 @@ void kv_rows_free(struct kv_rows *rows)
     }
 }
 
-static void attachment_add(struct kv_rows *rows, const struct index_key *key, int64_t main, int64_t lease)
+static void attachment_add(struct kv_rows *rows, struct index_key *key, int64_t main, int64_t lease)
 {
     if (rows->attachment_count == rows->attachment_capacity) {
         rows->attachment_capacity = rows->attachment_capacity == 0 ? 64 : rows->attachment_capacity * 2;
@@ -108,7 +108,7 @@ static void attachment_add(struct kv_rows *rows, const struct index_key *key, in
 static void take_note(struct kv_rows *rows, struct index_loader *loader, const struct note *note)
 {
     struct bytes name = bytes_of(note->long_key != NULL ? note->long_key : note->key, note->key_len);
-    const struct index_key *key = index_load_add(loader, name, note->hash, &note->change);
+    struct index_key *key = index_load_add(loader, name, note->hash, &note->change);
     if (note->lease != 0 && index_change_live(&note->change)) {
         attachment_add(rows, key, note->change.main, note->lease);
     }
@@ -321,6 +321,7 @@ void load_attach(const struct kv_rows *rows, struct lease_table *leases)
     for (size_t i = 0; i < rows->attachment_count; i++) {
         const struct attachment *a = &rows->attachments[i];
         if (a->key->newest.main == a->main && index_change_live(&a->key->newest)) {
+            a->key->leased = true;
             lease_attach(leases, a->lease, index_key_bytes(a->key));
         }
     }

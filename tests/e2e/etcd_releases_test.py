@@ -155,6 +155,19 @@ def a_password_need_not_be_utf8(program):
             check(b"mot-de-pass" not in wal.read(), "the WAL has a password")
 
 
+def keys_only_has_leases_after_a_restart():
+    with Member() as member:
+        lease = said(member.start(), "lease", "grant", "600").split()[1]
+        said(member, "put", "a", "v", f"--lease={lease}")
+        said(member, "put", "b", "v")
+        for cached in (True, False):
+            member.stop()
+            if not cached:
+                os.remove(f"{member.data}/member/snap/db.tmp.index")
+            kvs = json.loads(said(member.start(), "get", "a", "c", "--keys-only", "-w", "json"))["kvs"]
+            check_equal(f"the leases (index cache: {cached})", [kv.get("lease", 0) for kv in kvs], [int(lease, 16), 0])
+
+
 def snapshot_without_v2_data():
     """The test plays an etcd 3.8 leader, whose Raft snapshot has metadata but no data."""
     with Cluster(2) as cluster:
@@ -214,5 +227,6 @@ tally.scenario(force_new_cluster_refuses_a_store_ahead_of_the_wal)
 tally.scenario(a_password_need_not_be_utf8, programs.KEDGE)
 if programs.is_there(ETCD36):
     tally.scenario(a_password_need_not_be_utf8, ETCD36)
+tally.scenario(keys_only_has_leases_after_a_restart)
 tally.scenario(snapshot_without_v2_data)
 tally.end()
