@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,10 +129,11 @@ func (a *application) open(ctx, streams context.Context) error {
 	}
 	a.streams.Go(func() { a.follow(streams, first) })
 	a.streams.Go(func() {
-		a.streamErrors.add("lease", a.driver.keep(streams, a.key("leased"), leaseSeconds, func(member uint64, _ int64) { a.leasedAt.Store(member) }))
+		err := a.driver.keep(streams, a.key("leased"), leaseSeconds, func(member uint64, _ int64) { a.leasedAt.Store(member) })
+		a.streamErrors.add("lease", cmp.Or(err, errors.New("the library considers it expired")))
 		a.leaseEnded.Store(true)
 	})
-	for i := -1; a.checkPlacement() != nil && sleep(ctx, writeInterval); i-- {
+	for i := -1; a.checkPlacement() != nil && !a.leaseEnded.Load() && sleep(ctx, writeInterval); i-- {
 		if err := a.write(ctx, i); err != nil {
 			return err
 		}
@@ -141,7 +143,7 @@ func (a *application) open(ctx, streams context.Context) error {
 
 func (a *application) checkPlacement() error {
 	if target, watch, lease := a.trial.targets[0].ID(), a.watchedAt.Load(), a.leasedAt.Load(); watch != target || lease != target {
-		return fmt.Errorf("the watch is on member %x and the lease on %x, but the target is %x", watch, lease, target)
+		return fmt.Errorf("the watch is on member %x and the lease on %x, but the target is %x\n%s", watch, lease, target, a.streamErrors.errors())
 	}
 	return nil
 }
