@@ -26,6 +26,8 @@
     X(PROGRESS_AHEAD, "a progress notification is sent before the events that it covers")                              \
     X(WATCH_STARVES, "a watch loses events that took long to collect, and starts again")                               \
     X(OLD_LEADER_REVOKES, "a deposed leader keeps revoking leases")                                                    \
+    X(OLD_LEADER_RENEWS, "a leader renews leases without confirming its leadership")                                   \
+    X(REVOKED_YET_RENEWED, "a renewal does not wait for a committed revocation of its lease")                          \
     X(LEASES_NOT_EXTENDED, "a new leader counts leases from before its term")                                          \
     X(SNAPSHOT_RESETS_APPLIED, "a snapshot does not advance the applied index")                                        \
     X(SNAPSHOT_OF_TWO_MOMENTS, "the membership sent with a snapshot is newer than the snapshot")                       \

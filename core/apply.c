@@ -21,7 +21,7 @@ struct headed_response {
  * After the cluster version has become too new, the host exits. Until then, no entry may be skipped as unknown. */
 static bool is_backpressured(struct core *core)
 {
-    return (kv_pending_bytes(core->kv) > CORE_MAX_PENDING_BYTES &&
+    return (kv_pending_bytes(core->kv) > core->config.max_pending_bytes &&
             !(core->space.disk_full && core->space.quorum_full)) ||
            watch_backlog_bytes(core->hub) > CORE_MAX_PENDING_BYTES || kv_cluster_too_new(core->kv);
 }

@@ -44,7 +44,8 @@ void backend_applied(struct core *core)
         core->commits.due_ms =
             core->now_ms + core->config.batch_interval_ms / (kv_batch_full(core->kv) ? FULL_HURRY : 1);
     }
-    if (kv_pending_bytes(core->kv) >= CORE_BATCH_BYTES) {
+    size_t pending = kv_pending_bytes(core->kv);
+    if (pending >= CORE_BATCH_BYTES || pending > core->config.max_pending_bytes) {
         core->commits.wanted = true;
     }
 }

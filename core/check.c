@@ -2,15 +2,20 @@
 #include "base/check.h"
 #include "core/core_impl.h"
 
-static size_t batch_requests(const struct core_read_batch *batch)
+static size_t count_barriers(const struct list *barriers)
 {
     size_t count = 0;
-    list_each(node, &batch->requests)
+    list_each(node, barriers)
     {
         CHECK(container_of(node, struct core_request, node)->state == REQUEST_READING);
         count++;
     }
     return count;
+}
+
+static size_t batch_requests(const struct core_read_batch *batch)
+{
+    return count_barriers(&batch->requests) + count_barriers(&batch->narrow);
 }
 
 static void check_reads(const struct core *core)

@@ -120,6 +120,9 @@ struct core *core_new(const struct core_config *config, struct raft *raft, struc
 {
     struct core *core = mem_zalloc(sizeof *core);
     core->config = *config;
+    if (core->config.max_pending_bytes == 0) {
+        core->config.max_pending_bytes = CORE_MAX_PENDING_BYTES;
+    }
     if (core->config.heartbeat_ms == 0) {
         core->config.heartbeat_ms = 100;
     }

@@ -33,18 +33,20 @@ struct core_config {
     uint32_t request_timeout_ms;        /* 0 = 5 s + 2 x election timeout (limits.tsv) */
     uint32_t batch_interval_ms;         /* 0 = 100: how long an applied change may wait for a backend commit */
     bool defer_small_batches;           /* delay the commit of small batches of keys and leases, to spare the disk */
+    size_t max_pending_bytes;           /* 0 = 64 MiB: apply pauses while more than this waits for a backend commit */
     uint64_t snapshot_count;            /* 0 = 10,000: applied entries between two checkpoints */
     bool checkpoints_told;              /* take checkpoints only at the positions given to core_checkpoint_at */
     uint32_t expiry_interval_ms;        /* 0 = 500: interval between scans for expired leases */
-    bool strict_reconfig;               /* --strict-reconfig-check */
-    unsigned whole_check_turns;         /* for tests: turns between two full runs of core_check; 0 = never */
-    uint64_t auto_compact_period_ms;    /* periodic auto compaction: how much history to keep; 0 = off */
-    int64_t auto_compact_revisions;     /* auto compaction by revision: how many to keep; 0 = off */
-    bool initial_corrupt_check;         /* compare hashes with the peers before serving clients */
-    uint64_t corrupt_check_ms;          /* interval of the leader's check of all members' hashes; 0 = never */
-    uint64_t compact_hash_check_ms;     /* interval of its check of their compaction hashes; 0 = never */
-    uint64_t lineage_seed;              /* random; makes the ids of new lineages unique */
-    uint64_t filed_history;             /* the history ID in the history file; 0 = there is no such file */
+    unsigned lease_connections;      /* 0 = 32: concurrent lease requests to the leader, each on its own connection */
+    bool strict_reconfig;            /* --strict-reconfig-check */
+    unsigned whole_check_turns;      /* for tests: turns between two full runs of core_check; 0 = never */
+    uint64_t auto_compact_period_ms; /* periodic auto compaction: how much history to keep; 0 = off */
+    int64_t auto_compact_revisions;  /* auto compaction by revision: how many to keep; 0 = off */
+    bool initial_corrupt_check;      /* compare hashes with the peers before serving clients */
+    uint64_t corrupt_check_ms;       /* interval of the leader's check of all members' hashes; 0 = never */
+    uint64_t compact_hash_check_ms;  /* interval of its check of their compaction hashes; 0 = never */
+    uint64_t lineage_seed;           /* random; makes the ids of new lineages unique */
+    uint64_t filed_history;          /* the history ID in the history file; 0 = there is no such file */
     enum self_heal self_heal;
     struct takeover_state takeover;
     bool promote_self;        /* this learner replaces a voter, and promotes itself once it has caught up */
@@ -147,7 +149,8 @@ struct core_request {
     bool promotes;  /* this leader proposes to promote a learner */
     uint64_t index; /* its entry's index; 0 if the proposal was forwarded to the leader */
     uint8_t state;
-    bool reached; /* for a transfer: the transferee was connected at some time since the start */
+    uint16_t subject; /* of a narrow barrier (core/unapplied.h) */
+    bool reached;     /* for a transfer: the transferee was connected at some time since the start */
 };
 
 /* Proposes a write. One field of `internal` holds the request, which has passed its kv_check_… function. Returns 0 if
@@ -163,6 +166,8 @@ int core_propose(struct core *core, struct core_request *request, Etcdserverpb__
 /* Calls done with 0 once a local read would be linearizable. Errors: ERR_TIMEOUT, ERR_STOPPED, and ERR_LEADER_CHANGED
  * if a leader was elected during the wait, after which the caller may retry. */
 int core_barrier(struct core *core, struct core_request *request);
+/* Like core_barrier, but only users, roles and permissions are certain to be current. It need not wait for writes. */
+int core_auth_barrier(struct core *core, struct core_request *request);
 
 /* --- membership: Cluster.MemberAdd and the like, and Maintenance.MoveLeader (mvcc.md "Membership") ---
  *
@@ -249,7 +254,7 @@ struct core_lease_call {
     void *owner;
     int64_t id;
     bool with_keys;      /* for time-to-live: also return the lease's keys */
-    struct arena *arena; /* for the forwarded request and the keys; must live until done */
+    struct arena *arena; /* for time-to-live: holds the keys; must live until done */
 
     /* out */
     int64_t ttl_s, granted_ttl_s;
@@ -262,7 +267,9 @@ struct core_lease_call {
     struct list node;
     struct core_request request;
     struct lease_waiter waiter;
-    struct core_peer_call peer;
+    struct lease_forward *forward; /* the request to the leader that carries this call */
+    unsigned position;             /* in that request */
+    int result;                    /* from the leader */
     uint64_t expires_ms, retry_ms;
     bool question, confirmed, passed_on;
     uint8_t state;

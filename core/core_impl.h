@@ -207,6 +207,8 @@ void apply_free(struct core *core);
 
 /* read.c */
 void read_init(struct core *core);
+/* Like core_barrier, but it need only wait for the entries about one subject (core/unapplied.h). */
+int read_narrow_barrier(struct core *core, struct core_request *request, uint16_t subject);
 void read_cancel(struct core *core, struct core_request *barrier);
 void read_ask(struct core *core);
 void read_answered(struct core *core, const struct raft_read *read);
@@ -316,9 +318,11 @@ uint64_t lease_expiry_deadline(const struct core *core);
 /* lease_call.c */
 void lease_call_init(struct core *core);
 bool lease_call_slice(struct core *core);
-void lease_call_leader_changed(struct core *core);
 void lease_call_fail_all(struct core *core, int error);
 uint64_t lease_call_deadline(const struct core *core);
+
+/* lease_forward.c: cancels the requests to a former leader, and queues their calls again */
+void lease_forward_leader_changed(struct core *core);
 
 /* abandoned.c */
 void abandoned_add(struct core *core, const struct core_request *request); /* it is canceled, or has timed out */

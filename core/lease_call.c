@@ -1,55 +1,25 @@
 /* Lease keepalive and time-to-live requests. Only the leader tracks expiry, so a follower forwards them to the
- * leader's peer port (peer.md "/leases"), and retries while there is no reachable leader.
+ * leader's peer port (lease_forward.c), and retries while there is no reachable leader.
  *
  * The leader responds only after a read index round that started after the request. A partitioned or paused leader
  * may not know yet that it was replaced, and would promise a longer TTL than the new leader honors. etcd responds
- * immediately. */
-#include "core/core_impl.h"
+ * immediately. All waiting calls share a round, and a renewal waits only for entries that grant or revoke its lease. */
+#include "core/lease_call_impl.h"
 
-#include "base/check.h"
-#include "base/pb/pb.h"
-#include "kv/lease.pb-c.h"
+#include "base/canary.h"
 
-#define RETRY_MS 50                          /* etcd's pause between two attempts */
-#define MAX_ANSWER_BYTES ((size_t)100 << 20) /* enough for all keys of a lease (limits.tsv) */
-#define MAX_ASKING 32                        /* concurrent requests to the leader; each needs its own connection */
-
-/* QUEUED, DELAYED and HELD calls are in the lists with those names. The later states are in lease_calls.out. */
-enum call_state { CALL_NONE, CALL_QUEUED, CALL_DELAYED, CALL_HELD, CALL_ASKING, CALL_READING, CALL_DECIDING };
-
-/* Removes the call from its list. If it was asking the leader, a held call gets its slot. */
-static void unlink_call(struct core_lease_call *call)
-{
-    struct core *core = call->core;
-    if (call->state == CALL_ASKING) {
-        core->lease_calls.asking--;
-        if (!list_empty(&core->lease_calls.held)) {
-            struct core_lease_call *next = list_first(&core->lease_calls.held, struct core_lease_call, node);
-            list_remove(&next->node);
-            next->state = CALL_QUEUED;
-            list_push_back(&core->lease_calls.queued, &next->node);
-        }
-    }
-    list_remove(&call->node);
-}
-
-static void move_to(struct core_lease_call *call, enum call_state state, struct list *list)
-{
-    unlink_call(call);
-    call->core->lease_calls.asking += state == CALL_ASKING;
-    call->state = (uint8_t)state;
-    list_push_back(list, &call->node);
-}
+#define RETRY_MS 50 /* etcd's pause between two attempts */
 
 static void try_again(struct core_lease_call *call)
 {
+    call->confirmed = false;
     call->retry_ms = call->core->now_ms + RETRY_MS;
-    move_to(call, CALL_DELAYED, &call->core->lease_calls.delayed);
+    lease_call_move(call, CALL_DELAYED, &call->core->lease_calls.delayed);
 }
 
 static void finish_call(struct core_lease_call *call, int error)
 {
-    unlink_call(call);
+    list_remove(&call->node);
     call->state = CALL_NONE;
     call->done(call, error);
 }
@@ -72,19 +42,24 @@ static void barrier_done(struct core_request *request, int error, ProtobufCMessa
     struct core_lease_call *call = request->owner;
     call->confirmed = error == 0;
     if (error == 0) {
-        move_to(call, CALL_QUEUED, &call->core->lease_calls.queued);
+        lease_call_move(call, CALL_QUEUED, &call->core->lease_calls.queued);
     } else {
         try_again(call);
     }
 }
 
-/* A barrier confirms that this member still led when the call arrived, and that all earlier entries are applied. */
+/* A barrier confirms that this member still led when the call arrived, and that its lease is current. */
 static void start_barrier(struct core_lease_call *call)
 {
+    struct core *core = call->core;
     call->request = (struct core_request){.done = barrier_done, .owner = call};
-    move_to(call, CALL_READING, &call->core->lease_calls.out);
-    if (core_barrier(call->core, &call->request) != 0) {
+    lease_call_move(call, CALL_READING, &core->lease_calls.out);
+    int error = call->question ? core_barrier(core, &call->request)
+                               : read_narrow_barrier(core, &call->request, unapplied_lease_subject(call->id));
+    if (error != 0) {
         finish_call(call, ERR_STOPPED);
+    } else if (!call->question) {
+        lease_extend(kv_leases(core->kv), call->id, core->now_ms);
     }
 }
 
@@ -99,7 +74,7 @@ static void clear_checkpoint(struct core_lease_call *call)
     checkpoint.n_checkpoints = 1;
     internal.lease_checkpoint = &checkpoint;
     call->request = (struct core_request){.done = barrier_done, .owner = call};
-    move_to(call, CALL_READING, &call->core->lease_calls.out);
+    lease_call_move(call, CALL_READING, &call->core->lease_calls.out);
     if (propose_internal(call->core, &call->request, &internal, PROPOSE_LEADING) != 0) {
         try_again(call);
     }
@@ -110,12 +85,11 @@ static void renew_here(struct core_lease_call *call)
     struct core *core = call->core;
     bool checkpointed = false;
     int error = lease_renew(kv_leases(core->kv), call->id, core->now_ms, &call->ttl_s, &checkpointed);
-    if (error == ERR_LEASE_NOT_FOUND && !call->confirmed) {
-        start_barrier(call); /* its grant may be committed but not applied yet */
-    } else if (error == ERR_AGAIN && checkpointed) {
+    if (error == ERR_AGAIN && checkpointed) {
         clear_checkpoint(call);
     } else if (error == ERR_AGAIN) {
-        move_to(call, CALL_DECIDING, &core->lease_calls.out);
+        lease_call_move(call, CALL_DECIDING, &core->lease_calls.out);
+        core->clock.expiry_due_ms = core->now_ms; /* later responses on its stream wait for this revocation */
         call->waiter.done = decided;
         error = lease_wait(kv_leases(core->kv), call->id, &call->waiter);
         if (error != 0) {
@@ -146,80 +120,13 @@ static void serve_as_leader(struct core_lease_call *call)
     struct core *core = call->core;
     if (!core->leading || !lease_is_primary(kv_leases(core->kv))) {
         try_again(call); /* this leader has not applied the first entry of its term yet */
-    } else if (!call->confirmed) {
+    } else if (!call->confirmed && !(CANARY(OLD_LEADER_RENEWS) && core->applied == core->commit)) {
         start_barrier(call);
     } else if (call->question) {
         look_up_here(call);
     } else {
         renew_here(call);
     }
-}
-
-/* --- another member leads ----------------------------------------------------------------------------------------- */
-
-static bool parse_renewal(struct core_lease_call *call, struct bytes body)
-{
-    const Etcdserverpb__LeaseKeepAliveResponse *response = (const Etcdserverpb__LeaseKeepAliveResponse *)pb_unpack(
-        &etcdserverpb__lease_keep_alive_response__descriptor, body, call->arena, NULL);
-    if (response != NULL) {
-        call->ttl_s = response->ttl;
-    }
-    return response != NULL;
-}
-
-static bool parse_time_to_live(struct core_lease_call *call, struct bytes body)
-{
-    const Leasepb__LeaseInternalResponse *wrapped = (const Leasepb__LeaseInternalResponse *)pb_unpack(
-        &leasepb__lease_internal_response__descriptor, body, call->arena, NULL);
-    const Etcdserverpb__LeaseTimeToLiveResponse *response = wrapped == NULL ? NULL : wrapped->leasetimetoliveresponse;
-    if (response == NULL) {
-        return false;
-    }
-    call->ttl_s = response->ttl;
-    call->granted_ttl_s = response->grantedttl;
-    call->key_count = response->n_keys;
-    call->keys = arena_alloc(call->arena, (response->n_keys + 1) * sizeof *call->keys);
-    for (size_t i = 0; i < response->n_keys; i++) {
-        call->keys[i] = arena_copy(call->arena, bytes_of(response->keys[i].data, response->keys[i].len));
-    }
-    return true;
-}
-
-static void answered(struct core_peer_call *peer)
-{
-    struct core_lease_call *call = peer->owner;
-    if (peer->error == 0 && peer->status == 404) {
-        finish_call(call, ERR_LEASE_NOT_FOUND);
-    } else if (peer->error == 0 && peer->status == 200 &&
-               (call->question ? parse_time_to_live(call, peer->response) : parse_renewal(call, peer->response))) {
-        finish_call(call, 0);
-    } else {
-        try_again(call);
-    }
-}
-
-static void ask_leader(struct core_lease_call *call)
-{
-    struct core *core = call->core;
-    Etcdserverpb__LeaseKeepAliveRequest renewal = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
-    Etcdserverpb__LeaseTimeToLiveRequest question = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-    Leasepb__LeaseInternalRequest wrapped = LEASEPB__LEASE_INTERNAL_REQUEST__INIT;
-    renewal.id = question.id = call->id;
-    question.keys = call->with_keys;
-    wrapped.leasetimetoliverequest = &question;
-    call->peer = (struct core_peer_call){
-        .to = core->leader,
-        .method = "POST",
-        .path = call->question ? "/leases/internal" : "/leases",
-        .content_type = "application/protobuf",
-        .body = pb_pack(call->question ? &wrapped.base : &renewal.base, call->arena),
-        .timeout_ms = (uint32_t)(call->expires_ms - core->now_ms),
-        .max_answer_bytes = MAX_ANSWER_BYTES,
-        .done = answered,
-        .owner = call,
-    };
-    move_to(call, CALL_ASKING, &core->lease_calls.out);
-    core->env->peer_call(core->env, &call->peer);
 }
 
 /* --- the turn ----------------------------------------------------------------------------------------------------- */
@@ -238,10 +145,9 @@ static void try_now(struct core_lease_call *call)
         finish_call(call, ERR_NOT_PRIMARY);
     } else if (core->leader == RAFT_NONE || core->env->peer_call == NULL) {
         try_again(call);
-    } else if (core->lease_calls.asking >= MAX_ASKING) {
-        move_to(call, CALL_HELD, &core->lease_calls.held);
     } else {
-        ask_leader(call);
+        lease_call_move(call, CALL_HELD,
+                        call->question ? &core->lease_calls.held_queries : &core->lease_calls.held_renewals);
     }
 }
 
@@ -253,7 +159,7 @@ static void take_delayed(struct core *core)
         if (call->retry_ms > core->now_ms) {
             return;
         }
-        move_to(call, CALL_QUEUED, &core->lease_calls.queued);
+        lease_call_move(call, CALL_QUEUED, &core->lease_calls.queued);
     }
 }
 
@@ -261,32 +167,27 @@ bool lease_call_slice(struct core *core)
 {
     take_delayed(core);
     for (unsigned i = 0; i < CORE_TURN_ENTRIES && !list_empty(&core->lease_calls.queued); i++) {
-        try_now(list_first(&core->lease_calls.queued, struct core_lease_call, node));
+        struct core_lease_call *call = list_first(&core->lease_calls.queued, struct core_lease_call, node);
+        if (call->state != CALL_ANSWERED) {
+            try_now(call);
+        } else if (call->result == ERR_AGAIN) {
+            try_again(call);
+        } else {
+            finish_call(call, call->result);
+        }
     }
+    lease_forward_send(core);
     return !list_empty(&core->lease_calls.queued);
 }
 
 uint64_t lease_call_deadline(const struct core *core)
 {
-    if (!list_empty(&core->lease_calls.queued)) {
+    if (!list_empty(&core->lease_calls.queued) || lease_forward_due(core)) {
         return core->now_ms;
     }
     return list_empty(&core->lease_calls.delayed)
                ? UINT64_MAX
                : list_first(&core->lease_calls.delayed, struct core_lease_call, node)->retry_ms;
-}
-
-/* Cancels the requests to a former leader, and queues them for the new one. */
-void lease_call_leader_changed(struct core *core)
-{
-    list_each(node, &core->lease_calls.out)
-    {
-        struct core_lease_call *call = container_of(node, struct core_lease_call, node);
-        if (call->state == CALL_ASKING && call->peer.to != core->leader) {
-            core->env->peer_call_cancel(core->env, &call->peer);
-            move_to(call, CALL_QUEUED, &core->lease_calls.queued);
-        }
-    }
 }
 
 /* --- requests ----------------------------------------------------------------------------------------------------- */
@@ -312,7 +213,7 @@ static int start(struct core *core, struct core_lease_call *call, bool question,
     list_init(&call->node);
     lease_waiter_init(&call->waiter);
     call->request = (struct core_request){0};
-    move_to(call, CALL_QUEUED, &core->lease_calls.queued);
+    lease_call_move(call, CALL_QUEUED, &core->lease_calls.queued);
     return 0;
 }
 
@@ -334,7 +235,7 @@ int core_lease_time_to_live(struct core *core, struct core_lease_call *call)
 static void cancel_pending(struct core_lease_call *call)
 {
     if (call->state == CALL_ASKING) {
-        call->core->env->peer_call_cancel(call->core->env, &call->peer);
+        lease_forward_leave(call);
     }
     core_cancel(call->core, &call->request);
     lease_unwait(&call->waiter);
@@ -346,7 +247,7 @@ void core_lease_cancel(struct core_lease_call *call)
         return;
     }
     cancel_pending(call);
-    unlink_call(call);
+    list_remove(&call->node);
     call->state = CALL_NONE;
 }
 
@@ -355,13 +256,15 @@ void lease_call_init(struct core *core)
     list_init(&core->lease_calls.queued);
     list_init(&core->lease_calls.delayed);
     list_init(&core->lease_calls.out);
-    list_init(&core->lease_calls.held);
+    list_init(&core->lease_calls.held_renewals);
+    list_init(&core->lease_calls.held_queries);
 }
 
 void lease_call_fail_all(struct core *core, int error)
 {
     list_splice(&core->lease_calls.queued, &core->lease_calls.delayed);
-    list_splice(&core->lease_calls.queued, &core->lease_calls.held);
+    list_splice(&core->lease_calls.queued, &core->lease_calls.held_renewals);
+    list_splice(&core->lease_calls.queued, &core->lease_calls.held_queries);
     list_splice(&core->lease_calls.queued, &core->lease_calls.out);
     while (!list_empty(&core->lease_calls.queued)) {
         struct core_lease_call *call = list_first(&core->lease_calls.queued, struct core_lease_call, node);

@@ -4,6 +4,7 @@
 #define CORE_PARTS_IMPL_H
 
 #include "core/core.h"
+#include "core/unapplied.h"
 #include "kv/lease/lease.h"
 #include "kv/watch/watch.h"
 
@@ -68,6 +69,7 @@ struct members {
 struct core_read_batch {
     struct list node;
     struct list requests;
+    struct list narrow; /* barriers that may pass before the read index is applied */
     uint64_t context;
     uint64_t index; /* the read index, once `answered` is set */
     uint64_t begun_ms, asked_ms;
@@ -85,6 +87,7 @@ struct reads {
     uint64_t check_ms;  /* when the next outstanding request is due for a retry */
     struct list ranges; /* of core_range.node: ready to run */
     struct list txns;   /* of core_txn_read.node: ready to run */
+    struct unapplied unapplied;
 };
 
 /* watch_readers.c */
@@ -93,10 +96,13 @@ struct watch_readers {
     uint64_t index; /* the last entry that a waiting reader may have seen */
 };
 
-/* lease_call.c. The lists are of core_lease_call.node. */
+/* lease_call.c and lease_forward.c. The lists are of core_lease_call.node. */
 struct lease_calls {
-    struct list queued, delayed, out, held;
-    unsigned asking;
+    struct list queued, delayed, out;
+    struct list held_renewals, held_queries; /* wait to be forwarded */
+    unsigned forwards, batches;              /* requests to the leader, and the batches among them */
+    uint64_t unbatched_term;                 /* the leader of this term does not serve batches */
+    bool queries_first;                      /* the held lists take turns */
 };
 
 /* --- the Raft log ------------------------------------------------------------------------------------------------- */

@@ -23,12 +23,29 @@ int core_barrier(struct core *core, struct core_request *request)
     if (core->reads.gathering == NULL) {
         core->reads.gathering = mem_zalloc(sizeof *core->reads.gathering);
         list_init(&core->reads.gathering->requests);
+        list_init(&core->reads.gathering->narrow);
         list_init(&core->reads.gathering->node);
     }
     request->state = REQUEST_READING;
     list_push_back(&core->reads.gathering->requests, &request->node);
     core->stats.reads_pending++;
     return 0;
+}
+
+int read_narrow_barrier(struct core *core, struct core_request *request, uint16_t subject)
+{
+    int error = core_barrier(core, request);
+    if (error == 0) {
+        request->subject = subject;
+        list_remove(&request->node);
+        list_push_back(&core->reads.gathering->narrow, &request->node);
+    }
+    return error;
+}
+
+int core_auth_barrier(struct core *core, struct core_request *request)
+{
+    return read_narrow_barrier(core, request, SUBJECT_AUTH);
 }
 
 void read_cancel(struct core *core, struct core_request *barrier)
@@ -100,18 +117,23 @@ void read_ask_again(struct core *core)
     }
 }
 
+static void end_barrier(struct core *core, struct core_request *request, int error)
+{
+    request->state = REQUEST_NONE;
+    core->stats.reads_pending--;
+    request->agreed_ns = error == 0 ? core->clock_ns : 0;
+    request->done(request, error, NULL);
+}
+
 /* Finishes at most `max` requests of a batch, and frees the batch once it is empty. Returns how many it finished. */
 static unsigned end_batch(struct core *core, struct core_read_batch *batch, int error, unsigned max)
 {
     unsigned ended = 0;
     struct list *node = NULL;
+    list_splice(&batch->requests, &batch->narrow);
     while (ended < max && (node = list_pop_front(&batch->requests)) != NULL) {
-        struct core_request *request = container_of(node, struct core_request, node);
-        request->state = REQUEST_NONE;
-        core->stats.reads_pending--;
         ended++;
-        request->agreed_ns = error == 0 ? core->clock_ns : 0;
-        request->done(request, error, NULL);
+        end_barrier(core, container_of(node, struct core_request, node), error);
     }
     if (list_empty(&batch->requests)) {
         core->reads.asked -= batch->asked;
@@ -463,9 +485,38 @@ static bool serve_barriers(struct core *core)
     return false;
 }
 
+/* Passes the narrow barriers that no unapplied entry affects. The others then wait like ordinary barriers. */
+static bool serve_narrow_barriers(struct core *core)
+{
+    unsigned left = CORE_TURN_ENTRIES;
+    list_each(node, &core->reads.batches)
+    {
+        struct core_read_batch *batch = container_of(node, struct core_read_batch, node);
+        if (!batch->answered || list_empty(&batch->narrow) || !unapplied_scan(core, batch->index)) {
+            continue;
+        }
+        for (; !list_empty(&batch->narrow); left--) {
+            if (left == 0) {
+                return true;
+            }
+            struct core_request *request = container_of(list_pop_front(&batch->narrow), struct core_request, node);
+            if (unapplied_affects(core, request->subject)) {
+                list_push_back(&batch->requests, &request->node);
+            } else {
+                end_barrier(core, request, 0);
+            }
+        }
+        if (list_empty(&batch->requests)) {
+            end_batch(core, batch, 0, 0);
+        }
+    }
+    return false;
+}
+
 bool read_serve(struct core *core)
 {
     bool more = serve_barriers(core);
+    more |= serve_narrow_barriers(core);
     serve_list(core, &core->reads.ranges, range_step);
     serve_list(core, &core->reads.txns, txn_step);
     return more || may_ask(core) || !list_empty(&core->reads.ranges) || !list_empty(&core->reads.txns);

@@ -108,7 +108,7 @@ static void notify_waiters(struct core *core)
         core->elected.is_news = false;
         propose_leader_changed(core);
         read_leader_changed(core);
-        lease_call_leader_changed(core);
+        lease_forward_leader_changed(core);
     }
     forwarded_release(core);
     if (core->leader != RAFT_NONE && !list_empty(&core->proposals.waiting)) {

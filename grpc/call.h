@@ -205,7 +205,7 @@ struct call_part {
 };
 
 /* Queues one encoded message, the concatenation of the parts. Never fails or blocks, so check call_writable first, and
- * send at most two messages after it returns false. The first message also sends the response headers. */
+ * send at most two messages, or 64 KiB, after it returns false. The first message also sends the response headers. */
 void call_send(struct call *call, const struct call_part *parts, size_t count);
 void call_send_message(struct call *call, const ProtobufCMessage *message);
 /* Queues messages that already have their gRPC prefix (u8 0, u32 BE length). A message may be split after its prefix.

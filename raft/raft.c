@@ -203,6 +203,13 @@ const struct raft_entry *raft_entry(struct raft *r, uint64_t index)
     return NULL;
 }
 
+const struct raft_entry *raft_peek_entry(struct raft *r, uint64_t index)
+{
+    bool here = false;
+    const struct raft_entry *e = index > r->applied && index <= r->commit ? raft_log_slot(&r->log, index, &here) : NULL;
+    return here ? e : NULL;
+}
+
 void raft_applied(struct raft *r, uint64_t index)
 {
     raft_event(r);

@@ -215,6 +215,8 @@ void raft_update_done(struct raft *r);
 /* Returns a committed entry, valid until the next event. CHECKs applied < index <= commit. NULL if the data was
  * evicted: the next update then requests a log_read, and the caller retries after raft_log_entries. */
 const struct raft_entry *raft_entry(struct raft *r, uint64_t index);
+/* Like raft_entry, but never requests a log_read. NULL unless the entry is committed, unapplied and in memory. */
+const struct raft_entry *raft_peek_entry(struct raft *r, uint64_t index);
 
 uint64_t raft_last_index(const struct raft *r);
 uint64_t raft_first_index(const struct raft *r);               /* the oldest entry that is not compacted */

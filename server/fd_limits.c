@@ -9,6 +9,9 @@
 #define RESERVED 150
 /* The part of RESERVED that the member itself uses. */
 #define OWN 64
+/* Connections for lease requests to the leader, if there are at least AMPLE descriptors. */
+#define LEASE_CONNECTIONS 256
+#define AMPLE 16384
 
 void fd_limits_raise(void)
 {
@@ -20,7 +23,7 @@ void fd_limits_raise(void)
     }
 }
 
-static size_t all(void)
+static size_t process_limit(void)
 {
     struct rlimit limit;
     CHECK(getrlimit(RLIMIT_NOFILE, &limit) == 0);
@@ -29,6 +32,17 @@ static size_t all(void)
                   log_uint("needed-more-than", RESERVED));
     }
     return (size_t)limit.rlim_cur;
+}
+
+unsigned fd_limits_for_leases(void)
+{
+    return process_limit() >= AMPLE ? LEASE_CONNECTIONS : 0;
+}
+
+/* Lease connections count twice, because those to a former leader may still be open. */
+static size_t all(void)
+{
+    return process_limit() - 2 * (size_t)fd_limits_for_leases();
 }
 
 size_t fd_limits_for_connections(void)

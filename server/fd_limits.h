@@ -12,10 +12,13 @@ void fd_limits_raise(void);
  * outgoing connections. Otherwise any client could crash the member by making the next WAL segment or checkpoint
  * fail. Exits if the limit is too low. */
 size_t fd_limits_for_connections(void);
-/* The connection limit of one client listener, the same as etcd's (limits.tsv). */
+/* The connection limit of one client listener: etcd's (limits.tsv), less the descriptors for leases. */
 size_t fd_limits_for_clients(void);
 /* The connection limit of one of `ports` peer and metrics listeners: enough for any cluster, but too low to lock
  * clients out. */
 size_t fd_limits_for_http(size_t ports);
+/* How many connections a follower may use for lease requests that it cannot batch. 0 if descriptors are scarce: it then
+ * uses a few of the member's own. */
+unsigned fd_limits_for_leases(void);
 
 #endif

@@ -7,6 +7,7 @@
 #include "core/member/assemble.h"
 #include "core/repair.h"
 #include "grpc/service/services.h"
+#include "server/fd_limits.h"
 #include "server/migrate/convert.h"
 #include "server/migrate/etcd_readable.h"
 #include "server/repair/restart.h"
@@ -70,6 +71,7 @@ static struct core_config core_settings(struct member *member, bool have_log)
         .defer_small_batches = config->backend_batch_interval_ns == 0,
         .snapshot_count = config->snapshot_count,
         .checkpoints_told = config->etcd_readable,
+        .lease_connections = fd_limits_for_leases(),
         .strict_reconfig = config->strict_reconfig_check,
         .auto_compact_period_ms = ((uint64_t)config->auto_compaction_period_ns + 999999) / 1000000,
         .auto_compact_revisions = config->auto_compaction_revisions,

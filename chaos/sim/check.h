@@ -115,6 +115,11 @@ void sim_check_permitted(struct sim *s, const struct sim_asked *asked, bool perm
 
 /* --- leases ------------------------------------------------------------------------------------------------------- */
 
+enum sim_lease_state { SIM_LEASE_UNKNOWN, SIM_LEASE_LIVE, SIM_LEASE_GONE };
+
+enum sim_lease_state sim_lease_state(const struct sim *s, int64_t id); /* after all that any member has applied */
+/* A renewal is linearizable with the grant and the revocation of its lease. `before`: the state at its start. */
+void sim_check_renewal(struct sim_member *m, int64_t id, enum sim_lease_state before, int error);
 void sim_check_lease_told(struct sim *s, int64_t id, uint64_t until_ms);
 void sim_check_lease_revoked(struct sim *s, int64_t id); /* by a member itself, applied now */
 

@@ -139,7 +139,9 @@ static void give_up(struct sim_client *c)
     if (c->asking) {
         core_txn_read_cancel(&c->txn_read);
     }
-    core_lease_cancel(&c->keepalive);
+    for (size_t i = 0; i < SIM_RENEWALS; i++) {
+        core_lease_cancel(&c->renewals[i].call);
+    }
     c->proposed = c->ranging = c->open = c->asking = false;
     sim_client_rest(c);
 }

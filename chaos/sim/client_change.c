@@ -247,24 +247,44 @@ static void do_revoke(struct sim_client *c)
 static void renewed(struct core_lease_call *call, int error)
 {
     struct sim_client *c = call->owner;
-    sim_trace(c->sim, "keepalive", (uint64_t)c->lease, (uint64_t)(int64_t)error);
+    sim_trace(c->sim, "keepalive", (uint64_t)call->id, (uint64_t)(int64_t)error);
+    sim_check_renewal(c->at, call->id, container_of(call, struct sim_renewal, call)->before, error);
     if (error == 0) {
-        sim_check_lease_told(c->sim, c->lease, holds_until(c, call->ttl_s));
+        sim_check_lease_told(c->sim, call->id, holds_until(c, call->ttl_s));
     }
-    sim_client_rest(c);
+    if (--c->renewing == 0) {
+        sim_client_rest(c);
+    }
 }
 
-/* At any member: the leader's clock decides. */
+/* Prefers a lease that is revoked, although the client's member still has it. */
+static int64_t lease_to_renew(struct sim_client *c)
+{
+    struct sim *s = c->sim;
+    for (int64_t id = s->next_lease; id > 0 && id > s->next_lease - 16; id--) {
+        if (sim_lease_state(s, id) == SIM_LEASE_GONE && lease_exists(kv_leases(c->at->kv), id) && sim_chance(s, 2)) {
+            return id;
+        }
+    }
+    return some_lease(c);
+}
+
+/* Renews a few leases at once, as a keepalive stream does. At any member: the leader's clock decides. */
 static void do_keepalive(struct sim_client *c)
 {
-    c->lease = some_lease(c);
-    arena_reset(&c->arena);
-    c->keepalive = (struct core_lease_call){.done = renewed, .owner = c, .id = c->lease, .arena = &c->arena};
-    if (c->lease == 0 || core_lease_renew(c->at->core, &c->keepalive) != 0) {
-        sim_client_rest(c);
-        return;
+    uint64_t count = sim_between(c->sim, 1, SIM_RENEWALS);
+    c->renewing = 0;
+    for (size_t i = 0; i < count; i++) {
+        int64_t id = lease_to_renew(c);
+        c->renewals[i] = (struct sim_renewal){.call = {.done = renewed, .owner = c, .id = id},
+                                              .before = sim_lease_state(c->sim, id)};
+        c->renewing += id != 0 && core_lease_renew(c->at->core, &c->renewals[i].call) == 0;
     }
-    sim_client_wait(c);
+    if (c->renewing == 0) {
+        sim_client_rest(c);
+    } else {
+        sim_client_wait(c);
+    }
 }
 
 /* --- */

@@ -167,6 +167,12 @@ static struct watch_config watch_settings(struct sim_member *m)
     return config;
 }
 
+/* Apply then often waits for the disk, so that requests meet entries that are committed but not applied. */
+static bool applies_slowly(const struct sim_member *m)
+{
+    return m->sim->config.seed % 5 == 2;
+}
+
 static struct core_config core_settings(struct sim_member *m)
 {
     static const char *const urls[] = {"http://localhost:2379"};
@@ -178,6 +184,7 @@ static struct core_config core_settings(struct sim_member *m)
         .election_ms = SIM_ELECTION_MS,
         .batch_interval_ms = 20 + (uint32_t)random_below(random, 200),
         .defer_small_batches = has_server_timing(m),
+        .max_pending_bytes = applies_slowly(m) ? 256 : 0,
         .snapshot_count = short_log(m) ? 2 + random_below(random, 10) : 10 + random_below(random, 200),
         .strict_reconfig = m->sim->config.seed % 2 == 0,
         .whole_check_turns = 32,

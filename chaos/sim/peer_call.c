@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"
+#include "core/lease_batch.h"
 #include "core/repair_service.h"
 #include "kv/lease.pb-c.h"
 #include <stdlib.h>
@@ -26,6 +27,7 @@ struct sim_call {
     /* at work */
     struct core_request request;
     struct core_lease_call lease;
+    struct lease_batch batch;
     struct core_hash *hash; /* the core's until it is done */
 };
 
@@ -70,10 +72,29 @@ static void answer_keepalive(struct sim_call *c, struct sim_member *m)
         back_text(c, 400, "error unmarshalling request");
         return;
     }
-    c->lease = (struct core_lease_call){.done = renewed, .owner = c, .id = request->id, .arena = &c->arena};
+    c->lease = (struct core_lease_call){.done = renewed, .owner = c, .id = request->id};
     if (core_lease_renew_passed_on(m->core, &c->lease) != 0) {
         back_text(c, 408, "");
     }
+}
+
+static void batch_renewed(struct lease_batch *batch, struct bytes response)
+{
+    back(batch->owner, 200, response);
+}
+
+static void answer_batch(struct sim_call *c, struct sim_member *m)
+{
+    c->batch = (struct lease_batch){.done = batch_renewed, .owner = c, .arena = &c->arena};
+    if (lease_batch_start(m->core, &c->batch, c->body) != 0) {
+        back_text(c, 503, "");
+    }
+}
+
+/* One member in four serves no batches, like etcd. */
+static bool serves_batches(const struct sim_member *m)
+{
+    return (m->sim->config.seed + m->slot) % 4 != 0;
 }
 
 static void promoted(struct core_request *request, int error, ProtobufCMessage *response)
@@ -128,6 +149,8 @@ static void arrive(struct sim_call *c, struct sim_member *m)
     m->dirty = true;
     if (strcmp(c->path, "/leases") == 0) {
         answer_keepalive(c, m);
+    } else if (strcmp(c->path, LEASE_BATCH_PATH) == 0 && serves_batches(m)) {
+        answer_batch(c, m);
     } else if (strncmp(c->path, "/members/promote/", 17) == 0) {
         answer_promotion(c, m);
     } else if (strcmp(c->path, "/members/hashkv") == 0) {
@@ -154,6 +177,7 @@ static void let_go(struct sim_call *c)
     if (c->stage == AT_WORK && m != NULL && m->core != NULL) {
         core_cancel(m->core, &c->request);
         core_lease_cancel(&c->lease);
+        lease_batch_cancel(&c->batch);
         if (c->hash != NULL) {
             core_hash_cancel(c->hash);
             c->hash = NULL;

@@ -51,16 +51,24 @@ enum { SIM_CLIENTS = 6, SIM_CROWD = 40, SIM_WATCHERS = 3, SIM_WATCHES = 4 };
 
 enum sim_client_state { SIM_IDLE, SIM_BUSY, SIM_HOLDING };
 
+enum { SIM_RENEWALS = 3 };
+
+struct sim_renewal {
+    struct core_lease_call call;
+    enum sim_lease_state before; /* when the request started */
+};
+
 struct sim_client {
     struct sim *sim;
     struct sim_member *at; /* whom it asks; NULL = to be chosen */
     enum sim_client_state state;
     uint64_t due_ms, started_ms;
     struct core_request request;
-    struct core_lease_call keepalive;
+    struct sim_renewal renewals[SIM_RENEWALS];
+    unsigned renewing; /* how many of them are open */
     struct core_txn_read txn_read;
     bool asking;        /* txn_read is open */
-    struct arena arena; /* of the keepalive, of txn_read */
+    struct arena arena; /* of txn_read */
     bool proposed;      /* request is open */
     uint64_t op_id;
     int kind;

@@ -155,6 +155,9 @@ static bool serve(struct pages *pages, const struct access_page *page, struct ht
     case PAGE_LEASE_RENEW:
         peer_lease_renew(pages->core, request);
         break;
+    case PAGE_LEASE_BATCH:
+        peer_lease_renew_batch(pages->core, request);
+        break;
     case PAGE_LEASE_TTL:
         peer_lease_time_to_live(pages->core, request);
         break;

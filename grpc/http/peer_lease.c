@@ -1,9 +1,10 @@
-/* POST /leases and /leases/internal: keepalive and time-to-live requests that a follower forwards to the leader,
- * because only the leader tracks lease expiry (mvcc.md "Leases"). */
+/* POST /leases, /leases/batch and /leases/internal: keepalive and time-to-live requests that a follower forwards to
+ * the leader, because only the leader tracks lease expiry (mvcc.md "Leases"). */
 #include "grpc/http/peer_endpoints.h"
 
 #include "base/error.h"
 #include "base/pb/pb.h"
+#include "core/lease_batch.h"
 #include "kv/lease.pb-c.h"
 #include "kv/lease/lease_query.h"
 
@@ -22,16 +23,25 @@ static void too_late(struct http1_request *request)
     http1_error(request, 408, "waiting for node to catch up its applied index has timed out");
 }
 
-/* Decodes the request body. On failure, responds with an error and returns NULL. */
-static const ProtobufCMessage *read_body(struct http1_request *request, const ProtobufCMessageDescriptor *type)
+/* Checks the method and the size. On failure, responds with an error and returns false. */
+static bool admit(struct http1_request *request)
 {
     if (!http1_method_is(request, "POST")) {
         http1_error(request, 405, "Method Not Allowed"); /* etcd sends no Allow header here */
-        return NULL;
+        return false;
     }
     if (request->body.len > PEER_LEASES_BODY_BYTES) {
         http1_last(request);
         http1_error(request, 413, "request body too large");
+        return false;
+    }
+    return true;
+}
+
+/* Decodes the request body. On failure, responds with an error and returns NULL. */
+static const ProtobufCMessage *read_body(struct http1_request *request, const ProtobufCMessageDescriptor *type)
+{
+    if (!admit(request)) {
         return NULL;
     }
     const ProtobufCMessage *message = pb_unpack(type, request->body, &request->arena, NULL);
@@ -79,11 +89,40 @@ void peer_lease_renew(struct core *core, struct http1_request *request)
     }
     struct renew_page *page = arena_zalloc(&request->arena, sizeof *page);
     page->request = request;
-    page->lease = (struct core_lease_call){.done = renewed, .owner = page, .id = message->id, .arena = &request->arena};
+    page->lease = (struct core_lease_call){.done = renewed, .owner = page, .id = message->id};
     request->state = page;
     request->on_abort = renew_aborted;
     if (core_lease_renew_passed_on(core, &page->lease) != 0) {
         too_late(request);
+    }
+}
+
+static void batch_renewed(struct lease_batch *batch, struct bytes response)
+{
+    http1_respond(batch->owner, 200, "application/protobuf", response);
+}
+
+static void batch_aborted(struct http1_request *request)
+{
+    lease_batch_cancel(request->state);
+}
+
+void peer_lease_renew_batch(struct core *core, struct http1_request *request)
+{
+    if (!admit(request)) {
+        return;
+    }
+    struct lease_batch *batch = arena_alloc(&request->arena, sizeof *batch);
+    *batch = (struct lease_batch){.done = batch_renewed, .owner = request, .arena = &request->arena};
+    request->state = batch;
+    request->on_abort = batch_aborted;
+    int error = lease_batch_start(core, batch, request->body);
+    if (error == ERR_MALFORMED) {
+        http1_error(
+            request, 400,
+            arena_printf(&request->arena, "invalid batch: send a LeaseBatchRequest with 1 to %d IDs", LEASE_BATCH_MAX));
+    } else if (error != 0) {
+        http1_error(request, 503, error_text(error));
     }
 }
 

@@ -125,6 +125,7 @@ static const struct access_page pages[] = {
     {"/members/promote/", PORT_PEER, "POST", CALLERS_ROOT, NAMES_NONE, PAGE_PROMOTE},
     {"/members/hashkv", PORT_PEER, "GET", CALLERS_ANY, NAMES_NONE, PAGE_HASH_KV},
     {"/leases", PORT_PEER, NULL, CALLERS_ANY, NAMES_NONE, PAGE_LEASE_RENEW},
+    {"/leases/batch", PORT_PEER, NULL, CALLERS_ANY, NAMES_NONE, PAGE_LEASE_BATCH},
     /* etcd's members ask for a lease's keys here without any credentials or cluster id. */
     {"/leases/internal", PORT_PEER, NULL, CALLERS_ANY, NAMES_NONE, PAGE_LEASE_TTL},
     {"/downgrade/enabled", PORT_PEER, "GET", CALLERS_ANY, NAMES_NONE, PAGE_DOWNGRADE},

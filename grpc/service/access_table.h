@@ -65,6 +65,7 @@ enum access_handler {
     PAGE_PROMOTE,
     PAGE_HASH_KV,
     PAGE_LEASE_RENEW,
+    PAGE_LEASE_BATCH,
     PAGE_LEASE_TTL,
     PAGE_DOWNGRADE,
     PAGE_PROBING,

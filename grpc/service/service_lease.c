@@ -1,4 +1,5 @@
 /* etcdserverpb.Lease (mvcc.md "Leases"). */
+#include "grpc/service/lease_keepalive.h"
 #include "grpc/service/lease_list.h"
 #include "grpc/service/lease_permit.h"
 
@@ -170,101 +171,6 @@ static void leases(void *service, struct call *call, const ProtobufCMessage *mes
     ask(service, call, message, answer_leases);
 }
 
-/* --- keepalive ---------------------------------------------------------------------------------------------------- */
-
-struct keepalive_call {
-    struct call *call;
-    struct services *services;
-    struct lease_permit permit;
-    struct core_lease_call lease;
-    bool waiting; /* a renewal is in progress */
-    bool full;    /* the client is not reading its responses */
-};
-
-/* Holds the stream's input while a renewal is in progress or the send queue is full. */
-static void keepalive_wait(struct keepalive_call *keepalive, bool waiting, bool full)
-{
-    bool held = keepalive->waiting || keepalive->full;
-    keepalive->waiting = waiting;
-    keepalive->full = full;
-    if (!held && (waiting || full)) {
-        call_hold(keepalive->call);
-    } else if (held && !waiting && !full) {
-        call_resume(keepalive->call);
-    }
-}
-
-static void keepalive_renewed(struct core_lease_call *lease, int error)
-{
-    struct keepalive_call *keepalive = lease->owner;
-    if (error != 0 && error != ERR_LEASE_NOT_FOUND) {
-        call_fail(keepalive->call, error);
-        return;
-    }
-    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    core_header(lease->core, &header, true);
-    Etcdserverpb__LeaseKeepAliveResponse response = ETCDSERVERPB__LEASE_KEEP_ALIVE_RESPONSE__INIT;
-    response.header = &header;
-    response.id = lease->id;
-    response.ttl = error == 0 ? lease->ttl_s : 0;
-    call_send_message(keepalive->call, &response.base);
-    keepalive_wait(keepalive, false, !call_writable(keepalive->call));
-}
-
-static void keepalive_permitted(struct lease_permit *permit, int error)
-{
-    struct keepalive_call *keepalive = container_of(permit, struct keepalive_call, permit);
-    error = error != 0 ? error : core_lease_renew(keepalive->services->core, &keepalive->lease);
-    if (error != 0) {
-        call_fail(keepalive->call, error);
-    }
-}
-
-static void keepalive_message(struct call *call, const ProtobufCMessage *message)
-{
-    struct keepalive_call *keepalive = call->state;
-    /* The stream is held until this message gets its response, so one core_lease_call is enough. */
-    keepalive->lease = (struct core_lease_call){.done = keepalive_renewed,
-                                                .owner = keepalive,
-                                                .id = ((const Etcdserverpb__LeaseKeepAliveRequest *)message)->id,
-                                                .arena = &call->message_arena};
-    keepalive_wait(keepalive, true, keepalive->full);
-    keepalive->permit = (struct lease_permit){.done = keepalive_permitted};
-    lease_permit_check(&keepalive->permit, keepalive->services, call, keepalive->lease.id, AUTH_WRITE);
-}
-
-static void keepalive_writable(struct call *call)
-{
-    struct keepalive_call *keepalive = call->state;
-    keepalive_wait(keepalive, keepalive->waiting, false);
-}
-
-static void keepalive_half_close(struct call *call)
-{
-    call_finish(call, GRPC_OK, "");
-}
-
-static void keepalive_cancel(struct call *call, int reason)
-{
-    (void)reason;
-    struct keepalive_call *keepalive = call->state;
-    lease_permit_cancel(&keepalive->permit);
-    core_lease_cancel(&keepalive->lease);
-}
-
-static void keepalive_open(void *service, struct call *call)
-{
-    static const struct call_handler handler = {.on_message = keepalive_message,
-                                                .on_half_close = keepalive_half_close,
-                                                .on_writable = keepalive_writable,
-                                                .on_cancel = keepalive_cancel};
-    struct keepalive_call *keepalive = arena_zalloc(&call->arena, sizeof *keepalive);
-    keepalive->call = call;
-    keepalive->services = service;
-    call->state = keepalive;
-    call->handler = &handler;
-}
-
 static const struct call_route routes[] = {
     {"/etcdserverpb.Lease/LeaseGrant", CALL_UNARY, CALL_CONTROL, &etcdserverpb__lease_grant_request__descriptor,
      &etcdserverpb__lease_grant_response__descriptor, grant, NULL},
@@ -272,7 +178,7 @@ static const struct call_route routes[] = {
      &etcdserverpb__lease_revoke_response__descriptor, lease_revoke, NULL},
     {"/etcdserverpb.Lease/LeaseKeepAlive", CALL_STREAM, CALL_CONTROL,
      &etcdserverpb__lease_keep_alive_request__descriptor, &etcdserverpb__lease_keep_alive_response__descriptor, NULL,
-     keepalive_open},
+     lease_keepalive_open},
     {"/etcdserverpb.Lease/LeaseTimeToLive", CALL_UNARY, CALL_CONTROL,
      &etcdserverpb__lease_time_to_live_request__descriptor, &etcdserverpb__lease_time_to_live_response__descriptor,
      time_to_live, NULL},

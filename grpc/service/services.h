@@ -64,6 +64,7 @@ struct services {
     bool serving;               /* the status that the health service last reported */
     struct list health;         /* health watchers (service_health.c) */
     struct list tasks;          /* of service_task.node */
+    size_t renewals;            /* in progress on all keepalive streams */
     struct arena spent;         /* of large responses; freed in slices */
     struct list watching;       /* watch streams with something to pull */
     struct list watches;        /* all watch streams, except those in to_reauthorize */

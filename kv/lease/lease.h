@@ -122,6 +122,10 @@ bool lease_is_primary(const struct lease_table *t);
  * tests). */
 int lease_renew(struct lease_table *t, int64_t id, uint64_t now_ms, int64_t *ttl_s, bool *clear_checkpoint);
 
+/* Restarts the TTL of a lease that has not expired, so that it survives while its keepalive waits. This promises nothing
+ * to its holder: only lease_renew does. */
+void lease_extend(struct lease_table *t, int64_t id, uint64_t now_ms);
+
 /* `done` is called once, when the lease is revoked (ERR_LEASE_NOT_FOUND) or this member loses leadership
  * (ERR_NOT_PRIMARY). The caller owns the waiter, which is unlinked by then. lease_unwait cancels it without a call. */
 struct lease_waiter {

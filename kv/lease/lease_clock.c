@@ -129,6 +129,18 @@ int lease_renew(struct lease_table *t, int64_t id, uint64_t now_ms, int64_t *ttl
     return 0;
 }
 
+void lease_extend(struct lease_table *t, int64_t id, uint64_t now_ms)
+{
+    struct lease *l = t->primary ? lease_find(t, id) : NULL;
+    if (l == NULL || l->revocation != NULL) {
+        return;
+    }
+    uint64_t expiry_ms = lease_clock(t, l)->expiry_ms, extended_ms = now_ms + (uint64_t)l->ttl_s * 1000;
+    if (expiry_ms >= now_ms && expiry_ms < extended_ms) {
+        lease_set_expiry(t, l, extended_ms);
+    }
+}
+
 int lease_wait(struct lease_table *t, int64_t id, struct lease_waiter *waiter)
 {
     lease_waiter_init(waiter);

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #define ANSWER_BYTES ((size_t)1 << 20)
-#define SPARE_MAX 16
+#define DEFAULT_SPARE 16
 
 struct exchange {
     struct list node; /* in transport.calls or transport.spare_calls */
@@ -55,7 +55,7 @@ static void retire(struct exchange *x)
     buffer_free(&x->answer);
     list_remove(&x->node);
     list_push_front(&t->spare_calls, &x->node);
-    if (++t->spare_call_count > SPARE_MAX) {
+    if (++t->spare_call_count > (t->config.spare_calls != 0 ? t->config.spare_calls : DEFAULT_SPARE)) {
         t->spare_call_count--;
         close_exchange(container_of(t->spare_calls.prev, struct exchange, node));
     }

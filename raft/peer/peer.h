@@ -98,6 +98,7 @@ struct peer_config {
     struct tls *tls;         /* for members with https URLs; NULL: they cannot be reached */
     const struct peer_events *events;
     void *owner;
+    size_t spare_calls; /* idle connections that are kept for later calls; 0 = 16 */
 };
 
 struct peer_transport *peer_transport_new(const struct peer_config *config);

@@ -11,6 +11,7 @@
 #include "grpc/service/services.h"
 #include "server/cluster/snapshot_receive.h"
 #include "server/cluster/snapshot_send.h"
+#include "server/fd_limits.h"
 #include "server/repair/restart.h"
 #include "server/security/certificates.h"
 #include "server/startup/advice.h"
@@ -418,6 +419,7 @@ void peers_start(struct peers *peers, struct member *member, void (*removed)(voi
         .min_version = MIN_CLUSTER_VERSION,
         .urls = own_urls(member, &arena),
         .election_ms = member->config->election_timeout_ms,
+        .spare_calls = fd_limits_for_leases(),
         .tls = peers->tls,
         .events = &events,
         .owner = peers,

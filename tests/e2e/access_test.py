@@ -119,6 +119,7 @@ PAGES = {(port, path): ("GET", "", 200) for port in ("client", "metrics") for pa
     ("peer", "/members/promote/"): ("POST", "1", {"root by token": 404, "": 500}),  # etcd's refusal is a 500
     ("peer", "/members/hashkv"): ("GET", "", {"other cluster": 412, "": 400}),  # 400: the request has no body
     ("peer", "/leases"): ("POST", "", 404),
+    ("peer", "/leases/batch"): ("POST", "", 400),
     ("peer", "/leases/internal"): ("POST", "", 404),
     ("peer", "/downgrade/enabled"): ("GET", "", 200),
     ("peer", "/raft/probing"): ("GET", "", 200),

@@ -65,6 +65,8 @@ static const struct route {
      &etcdserverpb__lease_keep_alive_response__descriptor},
     {"/leases/internal", "POST", NULL, &leasepb__lease_internal_request__descriptor,
      &leasepb__lease_internal_response__descriptor},
+    {"/leases/batch", "POST", NULL, &leasepb__lease_batch_request__descriptor,
+     &leasepb__lease_batch_response__descriptor},
     {"/downgrade/enabled", "GET", NULL, NULL, NULL},
     {"/kedge/vitals", "GET", NULL, NULL, &kedgepb__vitals__descriptor},
     {"/kedge/stopping", "POST", NULL, NULL, NULL},

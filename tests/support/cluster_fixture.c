@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/pb/pb.h"
+#include "core/lease_batch.h"
 #include "kv/lease.pb-c.h"
 #include "raft/message.h"
 #include <stdlib.h>
@@ -152,6 +153,26 @@ static void lease_page(struct core_fixture *bed, struct flying_call *flying)
     call->response = pb_pack(&response.base, &flying->arena);
 }
 
+static void lease_batch_page(struct core_fixture *bed, struct flying_call *flying)
+{
+    struct core_peer_call *call = flying->call;
+    const Leasepb__LeaseBatchRequest *request = (const Leasepb__LeaseBatchRequest *)pb_unpack(
+        &leasepb__lease_batch_request__descriptor, call->body, &flying->arena, NULL);
+    Leasepb__LeaseBatchResponse response = LEASEPB__LEASE_BATCH_RESPONSE__INIT;
+    int64_t ttls[LEASE_BATCH_MAX];
+    CHECK(request != NULL && request->n_ids <= LEASE_BATCH_MAX);
+    for (size_t i = 0; i < request->n_ids; i++) {
+        int error = lease_renew(kv_leases(bed->kv), request->ids[i], bed->now_ms, &ttls[i], NULL);
+        if (error != 0) {
+            ttls[i] = error == ERR_LEASE_NOT_FOUND ? 0 : LEASE_BATCH_RETRY;
+        }
+    }
+    response.ttls = ttls;
+    response.n_ttls = request->n_ids;
+    call->status = 200;
+    call->response = pb_pack(&response.base, &flying->arena);
+}
+
 static void answer_call(struct core_fixture *bed, struct flying_call *flying)
 {
     struct core_peer_call *call = flying->call;
@@ -160,6 +181,10 @@ static void answer_call(struct core_fixture *bed, struct flying_call *flying)
         return;
     }
     if (bed->cluster->page != NULL && bed->cluster->page(bed, call)) {
+        return;
+    }
+    if (strcmp(call->path, LEASE_BATCH_PATH) == 0) {
+        lease_batch_page(bed, flying);
         return;
     }
     const char *body = memory_peer_get(bed->core, call->path, &flying->arena);
@@ -174,7 +199,7 @@ static void deliver_call(struct cluster_fixture *c, struct flying_call *flying)
     size_t to = (size_t)call->to - 1;
     bool known = call->to >= 1 && call->to <= c->count;
     c->calls_open--;
-    c->lease_calls += strcmp(call->path, "/leases") == 0;
+    c->lease_calls += bytes_has_prefix(bytes_str(call->path), bytes_str("/leases"));
     call->error = known && passes(c, flying->from, to) && passes(c, to, flying->from) ? 0 : ERR_UNHEALTHY;
     if (call->error == 0) {
         answer_call(&c->beds[to], flying);

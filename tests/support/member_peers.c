@@ -251,6 +251,7 @@ static struct reply usual_reply(const char *path)
         {"/version", "{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"3.7.0\"}"},
         {"/members", "[{\"id\":1,\"peerURLs\":[\"http://127.0.0.1:12380\"],\"name\":\"m1\"}]"},
         {"/leases", "\x10\x01\x18\x05"},
+        {"/leases/batch", "\x0a\x01\x05"},
         {"/leases/internal", "\x0a\x06\x10\x01\x18\x05\x20\x05"},
     };
     struct reply reply = {.status = strcmp(path, "/raft") == 0 || strcmp(path, "/raft/snapshot") == 0 ? 204 : 200};
