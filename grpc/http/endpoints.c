@@ -152,14 +152,8 @@ static bool serve(struct pages *pages, const struct access_page *page, struct ht
     case PAGE_HASH_KV:
         peer_hash_kv(pages->core, request);
         break;
-    case PAGE_LEASE_RENEW:
-        peer_lease_renew(pages->core, request);
-        break;
-    case PAGE_LEASE_BATCH:
-        peer_lease_renew_batch(pages->core, request);
-        break;
-    case PAGE_LEASE_TTL:
-        peer_lease_time_to_live(pages->core, request);
+    case PAGE_LEASES:
+        peer_leases(pages->core, request);
         break;
     case PAGE_DOWNGRADE:
         peer_downgrade_enabled(pages->core, request);

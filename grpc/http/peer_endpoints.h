@@ -23,9 +23,7 @@ void peer_downgrade_enabled(struct core *core, struct http1_request *request);
 void peer_probing(struct http1_request *request);
 
 /* peer_lease.c: requests that a follower forwards to the leader */
-void peer_lease_renew(struct core *core, struct http1_request *request);
-void peer_lease_renew_batch(struct core *core, struct http1_request *request);
-void peer_lease_time_to_live(struct core *core, struct http1_request *request);
+void peer_leases(struct core *core, struct http1_request *request);
 
 /* peer_hash.c: the comparison of members' hashes */
 void peer_hash_kv(struct core *core, struct http1_request *request);

@@ -23,27 +23,9 @@ static void too_late(struct http1_request *request)
     http1_error(request, 408, "waiting for node to catch up its applied index has timed out");
 }
 
-/* Checks the method and the size. On failure, responds with an error and returns false. */
-static bool admit(struct http1_request *request)
-{
-    if (!http1_method_is(request, "POST")) {
-        http1_error(request, 405, "Method Not Allowed"); /* etcd sends no Allow header here */
-        return false;
-    }
-    if (request->body.len > PEER_LEASES_BODY_BYTES) {
-        http1_last(request);
-        http1_error(request, 413, "request body too large");
-        return false;
-    }
-    return true;
-}
-
 /* Decodes the request body. On failure, responds with an error and returns NULL. */
 static const ProtobufCMessage *read_body(struct http1_request *request, const ProtobufCMessageDescriptor *type)
 {
-    if (!admit(request)) {
-        return NULL;
-    }
     const ProtobufCMessage *message = pb_unpack(type, request->body, &request->arena, NULL);
     if (message == NULL) {
         http1_error(request, 400, "error unmarshalling request");
@@ -80,7 +62,7 @@ static void renew_aborted(struct http1_request *request)
     core_lease_cancel(&((struct renew_page *)request->state)->lease);
 }
 
-void peer_lease_renew(struct core *core, struct http1_request *request)
+static void renew(struct core *core, struct http1_request *request)
 {
     const Etcdserverpb__LeaseKeepAliveRequest *message = (const Etcdserverpb__LeaseKeepAliveRequest *)read_body(
         request, &etcdserverpb__lease_keep_alive_request__descriptor);
@@ -107,11 +89,8 @@ static void batch_aborted(struct http1_request *request)
     lease_batch_cancel(request->state);
 }
 
-void peer_lease_renew_batch(struct core *core, struct http1_request *request)
+static void renew_batch(struct core *core, struct http1_request *request)
 {
-    if (!admit(request)) {
-        return;
-    }
     struct lease_batch *batch = arena_alloc(&request->arena, sizeof *batch);
     *batch = (struct lease_batch){.done = batch_renewed, .owner = request, .arena = &request->arena};
     request->state = batch;
@@ -196,7 +175,7 @@ static void aborted(struct http1_request *request)
     core_cancel(page->core, &page->barrier);
 }
 
-void peer_lease_time_to_live(struct core *core, struct http1_request *request)
+static void look_up(struct core *core, struct http1_request *request)
 {
     const ProtobufCMessage *message = read_body(request, &leasepb__lease_internal_request__descriptor);
     if (message == NULL) {
@@ -211,5 +190,21 @@ void peer_lease_time_to_live(struct core *core, struct http1_request *request)
     int error = core_barrier(core, &page->barrier);
     if (error != 0) {
         caught_up(&page->barrier, error, NULL);
+    }
+}
+
+void peer_leases(struct core *core, struct http1_request *request)
+{
+    if (!http1_method_is(request, "POST")) {
+        http1_error(request, 405, "Method Not Allowed"); /* etcd sends no Allow header here */
+    } else if (request->body.len > PEER_LEASES_BODY_BYTES) {
+        http1_last(request);
+        http1_error(request, 413, "request body too large");
+    } else if (bytes_equal(request->path, bytes_str("/leases"))) {
+        renew(core, request);
+    } else if (bytes_equal(request->path, bytes_str(LEASE_BATCH_PATH))) {
+        renew_batch(core, request);
+    } else {
+        look_up(core, request);
     }
 }

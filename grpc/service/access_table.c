@@ -124,10 +124,10 @@ static const struct access_page pages[] = {
     {"/members/promote", PORT_PEER, NULL, CALLERS_ANY, NAMES_NONE, PAGE_ADD_SLASH},
     {"/members/promote/", PORT_PEER, "POST", CALLERS_ROOT, NAMES_NONE, PAGE_PROMOTE},
     {"/members/hashkv", PORT_PEER, "GET", CALLERS_ANY, NAMES_NONE, PAGE_HASH_KV},
-    {"/leases", PORT_PEER, NULL, CALLERS_ANY, NAMES_NONE, PAGE_LEASE_RENEW},
-    {"/leases/batch", PORT_PEER, NULL, CALLERS_ANY, NAMES_NONE, PAGE_LEASE_BATCH},
+    {"/leases", PORT_PEER, NULL, CALLERS_ANY, NAMES_NONE, PAGE_LEASES},
+    {"/leases/batch", PORT_PEER, NULL, CALLERS_ANY, NAMES_NONE, PAGE_LEASES},
     /* etcd's members ask for a lease's keys here without any credentials or cluster id. */
-    {"/leases/internal", PORT_PEER, NULL, CALLERS_ANY, NAMES_NONE, PAGE_LEASE_TTL},
+    {"/leases/internal", PORT_PEER, NULL, CALLERS_ANY, NAMES_NONE, PAGE_LEASES},
     {"/downgrade/enabled", PORT_PEER, "GET", CALLERS_ANY, NAMES_NONE, PAGE_DOWNGRADE},
     {"/raft/probing", PORT_PEER, NULL, CALLERS_ANY, NAMES_NONE, PAGE_PROBING},
     {"/raft", PORT_PEER, "POST", CALLERS_CLUSTER, NAMES_NONE, PAGE_RAFT},
