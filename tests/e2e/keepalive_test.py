@@ -7,16 +7,16 @@ import queue
 import signal
 import urllib.request
 
-import grpc
-from etcd3.etcdrpc import rpc_pb2 as pb
-
 import programs
 import tally
 from cluster import Cluster, Stubs
+from etcd3.etcdrpc import rpc_pb2 as pb
 from gateway import b64, post, token_of
 from grpc_proxy import Proxy
 from metrics_page import Page
 from websocket import Websocket
+
+import grpc
 
 WINDOW = 1024
 SMALL, LARGE, MISSING, FORBIDDEN = 1, 2, 3, 4
