@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"kedge/tests/interop/cluster"
+	"kedge/tests/interop/member"
 )
 
 var quotaFlag = flag.Int64("quota", 20_000_000, "the quota of TestANearlyFullClusterMigrates, in bytes")
@@ -42,11 +43,21 @@ func TestANearlyFullClusterMigrates(t *testing.T) {
 		for _, valueBytes := range []int{16, 1000, 1400, 2050, 4100, 5000, 6000, 10_000, 100_000} {
 			t.Run(fmt.Sprintf("%s-%d", name, valueBytes), func(t *testing.T) {
 				f := &nearlyFull{bed: newBed(t), valueBytes: valueBytes}
-				f.flags = []string{fmt.Sprint("--quota-backend-bytes=", *quotaFlag), "--snapshot-catchup-entries=10"}
+				// An election on a busy machine would fail a write.
+				f.flags = []string{fmt.Sprint("--quota-backend-bytes=", *quotaFlag), "--election-timeout=3000"}
 				f.c = f.cluster(f.etcd, f.etcd, f.etcd)
+				defer f.showLogsOnFailure()
 				f.fill()
 				route(f)
 			})
+		}
+	}
+}
+
+func (f *nearlyFull) showLogsOnFailure() {
+	if f.t.Failed() {
+		for _, n := range f.c.Nodes() {
+			f.t.Logf("%s (%s):\n%s", n, n.Program, member.LastWords(n.Log()))
 		}
 	}
 }
@@ -69,7 +80,25 @@ func (f *nearlyFull) convert() {
 	})
 }
 
+// outgrowLog proposes more than the 5,000 entries that etcd keeps, so that a new member needs a snapshot.
+// Keeping fewer would also send snapshots to followers that lag for a moment.
+func (f *nearlyFull) outgrowLog() {
+	var clients sync.WaitGroup
+	for range 52 {
+		clients.Go(func() {
+			for range 100 {
+				if _, err := pb.NewKVClient(f.leader.Conn()).DeleteRange(f.ctx, &pb.DeleteRangeRequest{Key: []byte("absent")}); err != nil {
+					f.t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	clients.Wait()
+}
+
 func (f *nearlyFull) byJoining() {
+	f.outgrowLog()
 	defer f.keepWriting()()
 	for _, program := range []string{f.kedge, f.etcd} {
 		f.moveEach(filepath.Base(program), func(n *cluster.Node) {
@@ -93,7 +122,8 @@ func (f *nearlyFull) byRestoring() {
 // withChurn rewrites all values after the move, restarts, and then frees many pages at once.
 func (f *nearlyFull) withChurn() {
 	f.convert()
-	step := f.keys / 25
+	// A freed page is reused only two commits later, so the remaining tenth of the quota must hold three steps.
+	step := f.keys / 50
 	for first := 0; first+step <= f.keys; first += step {
 		f.compact(f.put(first, step))
 	}
@@ -188,21 +218,24 @@ func (f *nearlyFull) keepWriting() (stop func()) {
 // moveEach moves each member while it is a follower.
 func (f *nearlyFull) moveEach(to string, move func(*cluster.Node)) {
 	for _, n := range f.c.Nodes() {
-		if n == f.leader {
-			f.transferLeadership()
-		}
+		f.makeFollower(n)
 		move(n)
 		f.checkMembers(fmt.Sprintf("%s moved to %s", n, to))
 	}
 	f.sameEverywhere(f.c)
 }
 
-// transferLeadership holds the writer back, because etcd drops proposals during a transfer.
-func (f *nearlyFull) transferLeadership() {
+// makeFollower holds the writer back, because etcd drops proposals during a transfer.
+func (f *nearlyFull) makeFollower(n *cluster.Node) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	leader, _, err := f.c.Leader(f.ctx)
+	f.check(err)
+	if f.leader = leader; leader != n {
+		return
+	}
 	next := f.c.Follower(f.leader)
-	_, err := pb.NewMaintenanceClient(f.leader.Conn()).MoveLeader(f.ctx, &pb.MoveLeaderRequest{TargetID: next.ID()})
+	_, err = pb.NewMaintenanceClient(f.leader.Conn()).MoveLeader(f.ctx, &pb.MoveLeaderRequest{TargetID: next.ID()})
 	f.check(err)
 	f.leader = next
 	f.check(f.c.WaitReady(f.ctx))
