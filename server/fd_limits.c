@@ -10,7 +10,7 @@
 /* The part of RESERVED that the member itself uses. */
 #define OWN 64
 /* Connections for lease requests to the leader, if there are at least AMPLE descriptors. */
-#define LEASE_CONNECTIONS 256
+#define LEASE_CONNECTIONS 512
 #define AMPLE 16384
 
 void fd_limits_raise(void)

@@ -66,7 +66,9 @@ func TestNoLeaseExpires(t *testing.T) {
 		{name: "older-follows", followers: older},
 	} {
 		t.Run(s.name, func(t *testing.T) {
-			t.Parallel()
+			if s.leader == nil { // other leaders need a request for each renewal, which takes far more CPU
+				t.Parallel()
+			}
 			s.run(t)
 		})
 	}
