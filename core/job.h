@@ -206,6 +206,8 @@ struct core_env {
     void (*members_changed)(struct core_env *env);
     /* Since when this member has been connected to `id` without interruption, on core_turn's clock; 0 = it is not. */
     uint64_t (*active_since_ms)(struct core_env *env, uint64_t id);
+    /* Whether that member has recently said that it cannot serve. May be NULL. */
+    bool (*cannot_serve)(struct core_env *env, uint64_t id);
     /* Whether the wall clock of `id` is known to be behind this member's. May be NULL. */
     bool (*clock_is_behind)(struct core_env *env, uint64_t id);
     /* The host must allow at least four concurrent calls. After peer_call_cancel, done is not called. */

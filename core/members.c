@@ -60,12 +60,19 @@ bool members_connected(const struct core *core, uint64_t id)
     return id == core->config.member_id || (since != 0 && since + HEALTH_INTERVAL_MS < core->now_ms);
 }
 
+/* Such a member stays connected, but acknowledges no entries. It counts as down, as an etcd member that has exited. */
+static bool cannot_serve(const struct core *core, uint64_t id)
+{
+    return core->env->cannot_serve != NULL && core->env->cannot_serve(core->env, id);
+}
+
 static size_t connected_voters(const struct core *core)
 {
     size_t count, connections = 0;
     const struct kv_member *members = kv_members(core->kv, &count);
     for (size_t i = 0; i < count; i++) {
-        connections += !members[i].learner && members_connected(core, members[i].id);
+        connections +=
+            !members[i].learner && members_connected(core, members[i].id) && !cannot_serve(core, members[i].id);
     }
     return connections;
 }
@@ -102,7 +109,8 @@ static int may_remove(const struct core *core, uint64_t id)
     if (left.count == 0 || (core->config.strict_reconfig && !started_quorum(left))) {
         return ERR_NOT_ENOUGH_STARTED_MEMBERS;
     }
-    if (!core->config.strict_reconfig || (id != core->config.member_id && members_active_since(core, id) == 0)) {
+    bool down = id != core->config.member_id && (members_active_since(core, id) == 0 || cannot_serve(core, id));
+    if (!core->config.strict_reconfig || down) {
         return 0;
     }
     return connected_voters(core) - 1 < 1 + (voters.count - 1) / 2 ? ERR_UNHEALTHY : 0;

@@ -270,6 +270,11 @@ static void lease_ran_out(struct core_env *env, int64_t id)
     audit_event(&serving->audit.audit, member_wall_ms(), "a lease ran out", text);
 }
 
+static bool cannot_serve(struct core_env *env, uint64_t id)
+{
+    return forward_permits_cannot_serve(&container_of(env, struct serving, member.engine.env)->forwarding.permits, id);
+}
+
 static void watch_over(struct serving *serving)
 {
     serving->status = (struct status_page){.core = serving->member.core,
@@ -325,6 +330,7 @@ static void open_client_ports(struct serving *serving)
     loop_hook_add(&serving->loop, &serving->core_hook);
     services_register(&serving->services, serving->server);
     forwarding_start(&serving->forwarding, &serving->services, &serving->peers, serving->certificates.clients != NULL);
+    serving->member.engine.env.cannot_serve = cannot_serve;
     metrics_endpoint_init(&serving->metrics);
     backup_start(&serving->backup, &serving->member, &serving->services);
     metrics_endpoint_add(&serving->metrics, &serving->backup.metrics);

@@ -25,6 +25,9 @@ void service_watch_refusal(struct services *services)
 {
     int before = services->refusal;
     services->refusal = services_refusal(services);
+    if (services->forwarder != NULL && core_refusal(services->core) != 0) {
+        services->forwarder->begin(services->forwarder);
+    }
     if (before == 0 && services->refusal != 0) {
         service_watch_fail(services, services_is_watch, services->refusal);
         lock_queue_fail_waiters(services, services->refusal);

@@ -220,11 +220,19 @@ void lock_queue_fail_text(struct lock_queue *queue, const char *text)
     fail(queue, GRPC_UNKNOWN, text);
 }
 
-/* The client may repeat the call at another member. With the same lease, it finds its key if that is still there. */
+/* A member that cannot serve cannot delete the key either. The call is forwarded or repeated at another member, and
+ * finds its key there by its lease. */
 static void fail_unavailable(struct lock_queue *queue, int error)
 {
-    fail(queue, error_code(error),
-         error_is_refusal(error) ? redirect_text(&queue->services->redirects, queue->call, error) : error_text(error));
+    struct arena scratch;
+    if (!error_is_refusal(error)) {
+        fail(queue, error_code(error), error_text(error));
+        return;
+    }
+    queue->call->audited = false;
+    release(queue, &scratch);
+    call_fail(queue->call, error);
+    arena_free(&scratch);
 }
 
 void lock_queue_fail(struct lock_queue *queue, int error)

@@ -23,7 +23,7 @@ static struct services_forwarder *forwarder_for(const struct services *services,
 bool services_divert(struct services *services, struct call *call)
 {
     struct services_forwarder *forwarder = forwarder_for(services, call);
-    if (core_refusal(services->core) != 0 && forwarder != NULL && forwarder->take(forwarder, call, 0)) {
+    if (forwarder != NULL && forwarder->active && forwarder->take(forwarder, call, 0)) {
         return true;
     }
     if (services->refusal != 0 && services_is_watch(call)) {
@@ -37,11 +37,14 @@ void services_refuse(struct call_refuser *refuser, struct call *call, int error)
 {
     struct services *services = container_of(refuser, struct services, refuser);
     struct services_forwarder *forwarder = forwarder_for(services, call);
-    if (forwarder != NULL && forwarder->take(forwarder, call, error)) {
-        return;
-    }
-    if (forwarder != NULL && !forwarder->may_forward(forwarder, call)) {
-        call_ask_to_reconnect(call);
+    if (forwarder != NULL) {
+        forwarder->begin(forwarder); /* a leader refuses writes before core_refusal says so */
+        if (forwarder->take(forwarder, call, error)) {
+            return;
+        }
+        if (!forwarder->may_forward(forwarder, call)) {
+            call_ask_to_reconnect(call);
+        }
     }
     call_finish(call, error_code(error), redirect_text(&services->redirects, call, error));
 }

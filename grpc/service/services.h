@@ -20,6 +20,8 @@ struct vitals;
 
 /* Passes calls between members while one of them cannot serve (server/forward/). */
 struct services_forwarder {
+    bool active;                                         /* from `begin` until this member has caught up */
+    void (*begin)(struct services_forwarder *forwarder); /* this member cannot serve; may be repeated */
     /* False if no other member is known to accept this client's calls, and the search for one is over. */
     bool (*may_forward)(struct services_forwarder *forwarder, const struct call *call);
     /* True if it took over the call. `refusal` is the error from the call's service, or 0 for a new call. */

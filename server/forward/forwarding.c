@@ -6,6 +6,7 @@
 #include "server/proxy/passage.h"
 
 #define LOST_TEXT "etcdserver: request was forwarded to a member that no longer serves, and may have been applied"
+#define MOVED_TEXT "etcdserver: the stream has moved to another member, open it again"
 
 /* It lives in the arena of the client's call. */
 struct forwarded_call {
@@ -99,6 +100,25 @@ static void learn_token(const struct forwarded_call *f)
     service_wipe(request->password);
 }
 
+/* Tools read their endpoint's ID from these headers, for example to remove that member. */
+static bool on_response(struct passage *p, struct arena *arena, struct bytes *message)
+{
+    const struct core *core = container_of(p, struct forwarded_call, passage)->forwarding->services->core;
+    const ProtobufCMessageDescriptor *type = p->call->route->response;
+    ProtobufCMessage *response =
+        (forward_rules(p->call) & FORWARD_OWN_ID) != 0 ? pb_unpack(type, *message, arena, NULL) : NULL;
+    if (response == NULL) {
+        return true;
+    }
+    void *field = (char *)response + protobuf_c_message_descriptor_get_field_by_name(type, "header")->offset;
+    Etcdserverpb__ResponseHeader *header = *(Etcdserverpb__ResponseHeader **)field;
+    if (header != NULL) {
+        header->member_id = core_member_id(core);
+        *message = pb_pack(response, arena);
+    }
+    return true;
+}
+
 /* A call is sent again only if the target certainly did not carry it out. */
 static void on_end(struct passage *p, enum grpc_code code, const char *text)
 {
@@ -128,16 +148,13 @@ static void on_cancel(struct passage *p)
 static bool may_forward(struct services_forwarder *hooks, const struct call *call)
 {
     struct forwarding *forwarding = container_of(hooks, struct forwarding, hooks);
-    if (forwarding->closed || services_is_learner(forwarding->services)) {
-        return false;
-    }
-    forward_targets_start(&forwarding->targets);
     return forwarding->targets.searching || target_for(forwarding, call) != NULL;
 }
 
 static bool take(struct services_forwarder *hooks, struct call *call, int refusal)
 {
-    static const struct passage_hooks passage_hooks = {.on_end = on_end, .on_cancel = on_cancel};
+    static const struct passage_hooks passage_hooks = {
+        .on_response = on_response, .on_end = on_end, .on_cancel = on_cancel};
     if ((forward_rules(call) & (refusal == 0 ? FORWARD_ON_ARRIVAL : FORWARD_ON_REFUSAL)) == 0 ||
         !may_forward(hooks, call)) {
         return false;
@@ -163,24 +180,68 @@ static bool admit(struct services_forwarder *hooks, struct call *call)
 
 /* --- starting and stopping ---------------------------------------------------------------------------------------- */
 
-/* Forwarded streams stay where they are when this member recovers, because moving them would interrupt them. */
-static bool needed(struct forward_targets *targets)
+static void begin(struct services_forwarder *hooks)
 {
-    const struct forwarding *forwarding = container_of(targets, struct forwarding, targets);
-    return core_refusal(forwarding->services->core) != 0 || !list_empty(&forwarding->waiting) ||
-           !list_empty(&forwarding->running);
+    struct forwarding *forwarding = container_of(hooks, struct forwarding, hooks);
+    if (!forwarding->closed && !services_is_learner(forwarding->services)) {
+        hooks->active = true;
+        forwarding->targets.recovered = false;
+        forward_targets_start(&forwarding->targets);
+    }
+}
+
+static void caught_up(struct core_request *barrier, int error, ProtobufCMessage *response)
+{
+    struct forwarding *forwarding = barrier->owner;
+    (void)response;
+    forwarding->catching_up = false;
+    if (error == 0) {
+        forwarding->hooks.active = false;
+        forwarding->targets.recovered = true;
+    }
+}
+
+/* Ends the watch and keep-alive streams that have a better place, so that their clients open them again. A lease must
+ * not wait for a member that hangs. */
+static void move_streams(struct forwarding *forwarding)
+{
+    list_each(node, &forwarding->running)
+    {
+        struct forwarded_call *f = container_of(node, struct forwarded_call, node);
+        if (f->passage.call->route->kind == CALL_STREAM &&
+            (!forwarding->hooks.active || forward_target_lags(f->target))) {
+            list_remove(node);
+            passage_finish(&f->passage, GRPC_UNAVAILABLE, MOVED_TEXT);
+        }
+    }
+}
+
+/* Catching up after a fault can take minutes, and calls would wait for it here. */
+static bool on_round(struct forward_targets *targets)
+{
+    struct forwarding *forwarding = container_of(targets, struct forwarding, targets);
+    if (forwarding->hooks.active && !forwarding->catching_up) {
+        forwarding->catch_up = (struct core_request){.done = caught_up, .owner = forwarding};
+        forwarding->catching_up = core_barrier(forwarding->services->core, &forwarding->catch_up) == 0;
+    }
+    move_streams(forwarding);
+    return forwarding->hooks.active || !list_empty(&forwarding->waiting) || !list_empty(&forwarding->running);
 }
 
 void forwarding_start(struct forwarding *forwarding, struct services *services, struct peers *peers,
                       bool clients_use_tls)
 {
     uint64_t timeout_ms = core_request_timeout_ms(services->core);
-    *forwarding = (struct forwarding){
-        .hooks = {.may_forward = may_forward, .take = take, .admit = admit},
-        .services = services,
-        .clients_use_tls = clients_use_tls,
-        .targets = {.peers = peers, .timeout_ms = timeout_ms, .needed = needed, .on_change = dispatch_waiting},
-        .permits = {.peers = peers, .services = services, .timeout_ms = timeout_ms}};
+    *forwarding =
+        (struct forwarding){.hooks = {.begin = begin, .may_forward = may_forward, .take = take, .admit = admit},
+                            .services = services,
+                            .clients_use_tls = clients_use_tls,
+                            .targets = {.peers = peers,
+                                        .timeout_ms = timeout_ms,
+                                        .late_ms = services->election_ms / 2,
+                                        .on_round = on_round,
+                                        .on_change = dispatch_waiting},
+                            .permits = {.peers = peers, .services = services, .timeout_ms = timeout_ms}};
     list_init(&forwarding->waiting);
     list_init(&forwarding->running);
     services->forwarder = &forwarding->hooks;
@@ -212,6 +273,7 @@ void forwarding_stop(struct forwarding *forwarding)
 void forwarding_close(struct forwarding *forwarding)
 {
     forwarding->closed = true;
+    core_cancel(forwarding->services->core, &forwarding->catch_up);
     forward_targets_stop(&forwarding->targets);
     forward_permits_free(&forwarding->permits);
 }

@@ -13,7 +13,9 @@ struct forwarding {
     bool clients_use_tls, closed;
     struct forward_targets targets; /* as the sender */
     struct forward_permits permits; /* as the receiver */
-    struct list waiting, running;   /* of forwarded_call.node */
+    struct core_request catch_up;   /* a linearizable read, which shows that this member has recovered */
+    bool catching_up;
+    struct list waiting, running; /* of forwarded_call.node */
 };
 
 void forwarding_start(struct forwarding *forwarding, struct services *services, struct peers *peers,

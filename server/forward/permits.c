@@ -6,7 +6,8 @@
 
 struct forward_permit {
     struct forward_permit *next;
-    uint64_t member, expires_ms;
+    uint64_t member, granted_ms;
+    bool recovered;
     char secret[FORWARD_SECRET_CHARS + 1];
 };
 
@@ -17,7 +18,7 @@ bool forward_secret_matches(const char *secret, struct bytes given)
 
 static bool is_valid(const struct forward_permits *permits, const struct forward_permit *permit)
 {
-    return loop_now_ms(permits->services->loop) < permit->expires_ms &&
+    return loop_now_ms(permits->services->loop) < permit->granted_ms + 2 * permits->timeout_ms &&
            kv_member(core_kv(permits->services->core), permit->member) != NULL;
 }
 
@@ -39,7 +40,17 @@ bool forward_permits_have(const struct forward_permits *permits, struct bytes se
     return permit != NULL && is_valid(permits, permit);
 }
 
-static void grant(struct forward_permits *permits, uint64_t member, struct bytes secret)
+bool forward_permits_cannot_serve(const struct forward_permits *permits, uint64_t member)
+{
+    const struct forward_permit *permit = permits->first;
+    while (permit != NULL && permit->member != member) {
+        permit = permit->next;
+    }
+    return permit != NULL && !permit->recovered &&
+           loop_now_ms(permits->services->loop) < permit->granted_ms + permits->timeout_ms / 2;
+}
+
+static void grant(struct forward_permits *permits, uint64_t member, struct bytes secret, bool recovered)
 {
     struct forward_permit **at = &permits->first;
     while (*at != NULL && (*at)->member != member) {
@@ -47,7 +58,8 @@ static void grant(struct forward_permits *permits, uint64_t member, struct bytes
     }
     *at = *at != NULL ? *at : mem_zalloc(sizeof **at);
     (*at)->member = member;
-    (*at)->expires_ms = loop_now_ms(permits->services->loop) + 2 * permits->timeout_ms;
+    (*at)->granted_ms = loop_now_ms(permits->services->loop);
+    (*at)->recovered = recovered;
     memcpy((*at)->secret, secret.data, FORWARD_SECRET_CHARS);
 }
 
@@ -81,7 +93,8 @@ static void caught_up(struct core_request *barrier, int error, ProtobufCMessage 
         http1_error(r->request, 503, error_text(error));
         return;
     }
-    grant(r->permits, r->confirmation.to, r->confirmation.body);
+    grant(r->permits, r->confirmation.to, r->confirmation.body,
+          bytes_equal(r->request->query, bytes_str(FORWARD_RECOVERED_QUERY)));
     http1_respond_text(r->request, 204, NULL, "");
 }
 

@@ -14,6 +14,7 @@
 
 #define FORWARD_PERMIT_PATH "/kedge/forward/permit"
 #define FORWARD_CONFIRM_PATH "/kedge/forward/confirm"
+#define FORWARD_RECOVERED_QUERY "recovered" /* the sender serves again, and only finishes its forwarded calls */
 #define FORWARD_SECRET_CHARS 32
 
 struct forward_permits {
@@ -27,6 +28,8 @@ struct forward_permits {
 void forward_permits_request(struct forward_permits *permits, struct http1_request *request);
 bool forward_permits_any(const struct forward_permits *permits);
 bool forward_permits_have(const struct forward_permits *permits, struct bytes secret);
+/* Whether that member has recently asked for a permit because it cannot serve. */
+bool forward_permits_cannot_serve(const struct forward_permits *permits, uint64_t member);
 void forward_permits_free(struct forward_permits *permits);
 
 /* Compares in constant time. An empty `secret` matches nothing. */

@@ -16,19 +16,19 @@ static const struct {
     const char *prefix;
     unsigned rules;
 } table[] = {
-    {"/etcdserverpb.KV/", FORWARD_ON_ARRIVAL | FORWARD_ON_REFUSAL},
+    {"/etcdserverpb.KV/", FORWARD_ALWAYS},
     {"/etcdserverpb.Watch/", FORWARD_ON_ARRIVAL},
     {"/etcdserverpb.Lease/LeaseKeepAlive", FORWARD_ON_ARRIVAL},
-    {"/etcdserverpb.Lease/", FORWARD_ON_ARRIVAL | FORWARD_ON_REFUSAL},
+    {"/etcdserverpb.Lease/", FORWARD_ALWAYS},
     {AUTH_METHODS, FORWARD_ON_ARRIVAL},
-    {"/v3lockpb.Lock/Lock", FORWARD_ON_ARRIVAL | FORWARD_WAITS},
-    {"/v3lockpb.Lock/", FORWARD_ON_ARRIVAL},
-    {"/v3electionpb.Election/Campaign", FORWARD_ON_ARRIVAL | FORWARD_WAITS},
+    {"/v3lockpb.Lock/Lock", FORWARD_ALWAYS | FORWARD_WAITS},
+    {"/v3lockpb.Lock/", FORWARD_ALWAYS},
+    {"/v3electionpb.Election/Campaign", FORWARD_ALWAYS | FORWARD_WAITS},
     {"/v3electionpb.Election/Observe", FORWARD_ON_ARRIVAL | FORWARD_WAITS},
-    {"/v3electionpb.Election/", FORWARD_ON_ARRIVAL},
+    {"/v3electionpb.Election/", FORWARD_ALWAYS},
     {"/etcdserverpb.Maintenance/Snapshot", FORWARD_ON_ARRIVAL}, /* a backup must have the writes that reads show */
-    {"/etcdserverpb.Maintenance/Alarm", FORWARD_ON_REFUSAL},
-    {"/etcdserverpb.Cluster/", FORWARD_ON_REFUSAL},
+    {"/etcdserverpb.Maintenance/Alarm", FORWARD_ALWAYS | FORWARD_OWN_ID},
+    {"/etcdserverpb.Cluster/", FORWARD_ALWAYS | FORWARD_OWN_ID},
 };
 
 /* `etcdctl endpoint health` reads this key to learn whether one member serves. */

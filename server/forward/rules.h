@@ -8,6 +8,8 @@ enum forward_rule {
     FORWARD_ON_ARRIVAL = 1, /* before this member's service sees the call */
     FORWARD_ON_REFUSAL = 2, /* after that service has refused it */
     FORWARD_WAITS = 4,      /* the call can wait indefinitely for other calls */
+    FORWARD_OWN_ID = 8,     /* the response's header names this member */
+    FORWARD_ALWAYS = FORWARD_ON_ARRIVAL | FORWARD_ON_REFUSAL,
 };
 /* Bits of enum forward_rule. 0 for a call that is about this member, such as Status or a health check. */
 unsigned forward_rules(const struct call *call);

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PROBE_MS 1000
-#define SEARCH_ROUNDS 2         /* calls wait no longer for the first permit */
+#define PROBE_MS 250
+#define SEARCH_ROUNDS 8         /* calls wait no longer for the first permit */
 #define WINDOW_BYTES (1u << 20) /* also what this member buffers for a client that stops reading a stream */
 
 static struct loop *loop_of(const struct forward_targets *targets)
@@ -77,6 +77,7 @@ static void probed(struct peer_call *probe, int error)
     struct forward_target *target = probe->owner;
     struct forward_targets *targets = target->targets;
     bool permitted = error == 0 && probe->status == 204;
+    target->confirmed_ms = permitted ? target->probed_ms : 0;
     target->probed_ms = 0;
     if (!permitted || !target->ready) {
         close_client(target);
@@ -102,7 +103,6 @@ static void add_if_new(struct forward_targets *targets, uint64_t id)
     target->targets = targets;
     target->probe = (struct peer_call){.to = id,
                                        .method = "POST",
-                                       .path = FORWARD_PERMIT_PATH,
                                        .body = bytes_str(targets->secret),
                                        .timeout_ms = targets->timeout_ms,
                                        .done = probed,
@@ -125,6 +125,8 @@ static void probe_all(struct forward_targets *targets)
         struct forward_target *target = container_of(node, struct forward_target, node);
         if (target->probed_ms == 0) {
             target->probed_ms = now_ms;
+            target->probe.path =
+                targets->recovered ? FORWARD_PERMIT_PATH "?" FORWARD_RECOVERED_QUERY : FORWARD_PERMIT_PATH;
             peer_call_start(peers->transport, &target->probe);
         }
     }
@@ -134,7 +136,7 @@ static void probe_all(struct forward_targets *targets)
 static void next_round(struct loop_timer *timer)
 {
     struct forward_targets *targets = container_of(timer, struct forward_targets, timer);
-    if (!targets->needed(targets)) {
+    if (!targets->on_round(targets)) {
         forward_targets_stop(targets);
         return;
     }
@@ -181,12 +183,26 @@ void forward_targets_stop(struct forward_targets *targets)
     }
 }
 
-/* A late probe may only be waiting for an election, so that member is still used if no other is better. Calls stay with
- * one member, because a token expires at the members where it is not used. */
+bool forward_target_lags(const struct forward_target *target)
+{
+    struct forward_targets *targets = target->targets;
+    if (target->probed_ms == 0 || loop_now_ms(loop_of(targets)) < target->probed_ms + targets->late_ms) {
+        return false;
+    }
+    list_each(node, &targets->members)
+    {
+        const struct forward_target *other = container_of(node, struct forward_target, node);
+        if (other->ready && other->confirmed_ms > target->probed_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Calls stay with one member, because a token expires at the members where it is not used. */
 static int preference(const struct forward_targets *targets, const struct forward_target *target)
 {
-    bool late = target->probed_ms != 0 && loop_now_ms(loop_of(targets)) > target->probed_ms + PROBE_MS;
-    return 2 * !late + (target == targets->current);
+    return 2 * !forward_target_lags(target) + (target == targets->current);
 }
 
 struct forward_target *forward_targets_pick(struct forward_targets *targets, bool needs_tls)

@@ -73,8 +73,8 @@ def test_every_kind_of_call_is_served(cluster):
                 check_equal(str(command), programs.ctl(member, *command), programs.ctl(leader, *command))
             check_gateway(member, leader, lease, revision)
             check_calls_about_the_member(member, own)
-        check_equal("the server after the recovery", s.kv.Put(pb.PutRequest(key=b"k", value=b"local")).header.member_id, own)
-        check_equal("the forwarded watch after the recovery", next(watch).events[0].kv.value, b"local")
+        check("has moved" in watch.details(), "the watch did not return after the recovery")
+        check_equal("the server after the recovery", s.kv.Put(pb.PutRequest(key=b"k")).header.member_id, own)
     wait_for("the end of the forwarding", lambda: "stopped forwarding" in member.output(100))
 
 
@@ -90,11 +90,46 @@ def check_gateway(member, leader, lease, revision):
 
 def check_calls_about_the_member(member, own):
     check_equal("the member in the status", id_of(member), own)
+    check_equal("the member in a member list", gateway.post(member, "cluster/member/list", {})["header"]["member_id"], str(own))
     health = programs.ctl(member, "endpoint", "health")
     check(health.status != 0 and CAUSE in health.out + health.errors, f"the member looks healthy: {health}")
     file = Path(member.folder, "saved.db")
     programs.said(member, "snapshot", "save", str(file))
     check(b"forwarded" in file.read_bytes(), "the snapshot lacks a write that was acknowledged here")
+
+
+def test_a_wait_for_a_lock_continues(cluster):
+    leader, member = cluster.leader(), cluster.followers()[0]
+
+    def lock(at):
+        return gateway.post(at, "lock/lock", {"name": gateway.b64("queue"), "lease": gateway.post(at, "lease/grant", {"TTL": 600})["ID"]})
+
+    def queue():
+        return programs.said(leader, "get", "queue/", "--prefix", "--keys-only").split()
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        holder, waiter = lock(leader), pool.submit(lock, member)
+        wait_for("two keys", lambda: len(queue()) == 2)
+        with broken(member):
+            put(member, b"k")
+            check(not waiter.done(), "the wait ended before the lock was free")
+            gateway.post(leader, "lock/unlock", {"key": holder["key"]})
+            check_equal("the queue", [waiter.result()["key"]], [gateway.b64(key) for key in queue()])
+
+
+def test_the_member_counts_as_down_in_a_removal(cluster):
+    leader, (member, healthy) = cluster.leader(), cluster.followers()
+    cluster.wait_connected()
+    with broken(member):
+        for at in (leader, healthy, member):
+            with Stubs(at) as s:
+                probe = pb.MemberAddRequest(peerURLs=[leader.peer_url])  # changes nothing, because the URL is taken
+                wait_for("a refused addition", lambda s=s, probe=probe: "unhealthy" in s.cluster.MemberAdd.future(probe).details())
+                removal = s.cluster.MemberRemove.future(pb.MemberRemoveRequest(ID=id_of(healthy)))
+                check_equal(f"a removal at {at.name}", removal.details(), "etcdserver: unhealthy cluster")
+        programs.said(leader, "member", "remove", f"{id_of(member):x}")
+        put(healthy, b"k")
+        member.stop()
 
 
 def test_the_peer_port_takes_no_call_without_a_permit(cluster):
@@ -166,6 +201,7 @@ def test_a_second_fault_loses_and_repeats_no_write():
                 with fault(by_id[server]):
                     check_equal("the end of the watch", watch.code(), grpc.StatusCode.UNAVAILABLE)
                     wait_for("a write", lambda: s.kv.Put.future(pb.PutRequest(key=b"k"), timeout=60).exception() is None)
+            check("has moved" in watch.details(), f"the watch stayed until the hung member timed out: {watch.details()}")
             watch, server = watch_of(s, b"k")
             leader = next(m for m in cluster.members if m not in (member, by_id[server]))
             wait_for("a transfer", lambda: programs.ctl(cluster.leader(), "move-leader", leader.name).status == 0)
@@ -234,8 +270,9 @@ def test_credentials_from_tls_stay_off_a_plain_peer_connection(authority):
 
 
 with Cluster(3) as three:
-    tally.in_turn([test_the_peer_port_takes_no_call_without_a_permit, test_every_kind_of_call_is_served,
-                   test_without_a_target_clients_get_the_cause_and_reconnect], three.start(), state=three.last_words)
+    tally.in_turn([test_the_peer_port_takes_no_call_without_a_permit, test_every_kind_of_call_is_served, test_a_wait_for_a_lock_continues,
+                   test_without_a_target_clients_get_the_cause_and_reconnect, test_the_member_counts_as_down_in_a_removal],
+                  three.start(), state=three.last_words)
 tally.scenario(test_a_second_fault_loses_and_repeats_no_write)
 with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory:
     ca = certificates.Authority(directory)
