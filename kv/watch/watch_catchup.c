@@ -6,7 +6,6 @@
  * A lagging group is in one of three lists: parked at its stream (whose buffer is full), waiting for the next sweep, or
  * sweeping. A group that starts to lag during a sweep waits for the next one, because the sweep may be past its
  * position. */
-#include "base/canary.h"
 #include "base/check.h"
 #include "base/error.h"
 #include "kv/watch/watch_impl.h"
@@ -31,38 +30,6 @@ static int64_t oldest_readable(const struct watch_hub *h)
 }
 
 /* --- lagging and rejoining ---------------------------------------------------------------------------------------- */
-
-static void to_index(struct watch_group *g, struct watch_index *x)
-{
-    const struct watch_target *old = g->target;
-    struct watch_target *target = watch_index_target(x, old->key, old->end, old->unbounded);
-    watch_group_leave_index(g);
-    watch_group_place(g, x, target);
-}
-
-static void make_lag(struct watch_group *g, int64_t rev)
-{
-    if (g->state == WATCH_LIVE) {
-        to_index(g, &g->stream->hub->lag);
-        g->state = WATCH_LAGGING;
-        watch_group_count(g, true, g->count);
-    }
-    watch_group_unlink(g);
-    list_remove(&g->lag);
-    g->sweep = 0;
-    g->next_rev = CANARY(WATCH_REPEATS) ? rev - 1 : rev;
-}
-
-void watch_park(struct watch_group *g, int64_t rev)
-{
-    make_lag(g, rev);
-    list_push_back(&g->stream->parked, &g->lag);
-}
-
-void watch_unpark(struct watch_stream *s)
-{
-    list_splice(&s->hub->waiting, &s->parked);
-}
 
 /* Merges a group without queued items into its stream's live group on the same range. Its watchers skip the events that
  * the other group has already queued. */
@@ -98,7 +65,7 @@ static void make_live(struct watch_group *g)
     g->sweep = 0;
     g->open = NULL; /* new events need a new item, queued after any progress response */
     g->state = WATCH_LIVE;
-    to_index(g, &h->live);
+    watch_group_move(g, &h->live);
     watch_group_link(g);
     merge(g);
 }
@@ -417,7 +384,7 @@ void watch_lag_range(struct watch_hub *h, struct bytes key, struct bytes end)
         {
             struct watch_group *g = container_of(in_stream, struct watcher, in_stream)->group;
             if (g->state == WATCH_LIVE && overlaps(g->target, key, end)) {
-                make_lag(g, h->fanned + 1);
+                watch_group_lag(g, h->fanned + 1);
                 list_push_back(&h->waiting, &g->lag);
             }
         }

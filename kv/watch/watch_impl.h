@@ -395,9 +395,13 @@ void watch_prompt_request(struct watch_stream *s);
 void watch_prompt_step(struct watch_hub *h);
 uint64_t watch_prompt_deadline(const struct watch_hub *h);
 
-/* watch_catchup.c */
+/* watch_lag.c */
+void watch_group_move(struct watch_group *g, struct watch_index *x);
+void watch_group_lag(struct watch_group *g, int64_t rev);
 void watch_park(struct watch_group *g, int64_t rev);
 void watch_unpark(struct watch_stream *s);
+
+/* watch_catchup.c */
 size_t watch_sweep_step(struct watch_hub *h, size_t budget); /* returns the budget used */
 /* Stops the sweep in the middle of a revision, and removes that revision's queued events. */
 void watch_sweep_abort(struct watch_hub *h);
