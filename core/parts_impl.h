@@ -343,7 +343,8 @@ struct core_serving {
     uint64_t applied;       /* the applied index at the last slice */
     uint64_t stalls_at_ms;  /* when it counts as stalled unless it applies an entry; 0 = it is not behind */
     bool stalled, files_missing;
-    int refusal; /* core_refusal at the last slice */
+    bool left_with_hung_disk; /* it began a leadership transfer during the WAL sync that is still pending */
+    int refusal;              /* core_refusal at the last slice */
 };
 
 /* alarm.c: this member's NOSPACE alarm */

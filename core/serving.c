@@ -3,7 +3,8 @@
  * - Its disk is full, and the others are a quorum with free space (space.c).
  * - It is stalled: the leader reports committed entries, and this member has applied none for a request timeout.
  *   Requests would time out here anyway, so refusing them costs a client nothing. A disk that is merely slow does not
- *   count, nor does one that the quorum needs, because nothing is committed without it.
+ *   count, nor does one that the quorum needs, because nothing is committed without it. A leader that has
+ *   handed over while its disk hangs is stalled at once.
  * - Its files are missing from the data directory, so a restart would lose whatever it acknowledges. It exchanges no
  *   more Raft messages, but keeps running, because its open files may be the only copy of the data. */
 #include "core/core_impl.h"
@@ -62,10 +63,23 @@ static bool is_stalled(struct core *core)
     return core->now_ms >= serving->stalls_at_ms;
 }
 
+/* A former leader gets no entries until it has stored the new term, so waiting for a request timeout would only lose
+ * requests. */
+static bool has_left_with_hung_disk(struct core *core)
+{
+    bool *left = &core->serving.left_with_hung_disk;
+    if (core->role == RAFT_LEADER || *left) {
+        const struct raft_status status = raft_status(core->raft);
+        *left = status.hangs && (status.role != RAFT_LEADER ? *left : status.transferee != RAFT_NONE);
+    }
+    return *left && core->role != RAFT_LEADER;
+}
+
 /* The leader's heartbeats cause enough turns, so this needs no deadline. */
 int serving_slice(struct core *core)
 {
-    core->serving.stalled = is_stalled(core);
+    bool left = has_left_with_hung_disk(core);
+    core->serving.stalled = is_stalled(core) || left;
     int before = core->serving.refusal;
     core->serving.refusal = core_refusal(core);
     return before == 0 ? core->serving.refusal : 0;

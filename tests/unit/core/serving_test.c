@@ -51,7 +51,7 @@ static void test_a_member_with_a_hung_disk_refuses_once_the_others_have_left_it_
             assert_in_range(i, 0, 10000);
             assert_int_equal(put(&c, other), 0);
         }
-        assert_int_equal(core_refusal(c.beds[hung].core), 0);
+        assert_int_equal(core_refusal(c.beds[hung].core), hung == leader ? ERR_MEMBER_STALLED : 0);
         cluster_fixture_advance(&c, REQUEST_TIMEOUT_MS + 500);
         expect_refusal(&c, hung, ERR_MEMBER_STALLED);
         c.beds[hung].log_held = false;
