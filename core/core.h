@@ -163,8 +163,7 @@ struct core_request {
  * leader change, or as soon as another entry is applied at its index. */
 int core_propose(struct core *core, struct core_request *request, Etcdserverpb__InternalRaftRequest *internal);
 
-/* Calls done with 0 once a local read would be linearizable. Errors: ERR_TIMEOUT, ERR_STOPPED, and ERR_LEADER_CHANGED
- * if a leader was elected during the wait, after which the caller may retry. */
+/* Calls done with 0 once a local read would be linearizable. Errors: ERR_TIMEOUT, ERR_STOPPED, core_refusal. */
 int core_barrier(struct core *core, struct core_request *request);
 /* Like core_barrier, but only users, roles and permissions are certain to be current. It need not wait for writes. */
 int core_auth_barrier(struct core *core, struct core_request *request);

@@ -143,21 +143,19 @@ static unsigned end_batch(struct core *core, struct core_read_batch *batch, int 
     return ended;
 }
 
-/* Like etcd, fails the reads that still wait for a read index when a leader is elected. Clients retry them. */
+/* Asks the new leader. etcd fails these reads instead, but many clients do not retry them. */
 void read_leader_changed(struct core *core)
 {
-    struct list now;
-    list_init(&now);
-    list_splice(&now, &core->reads.batches);
-    struct list *node;
-    while ((node = list_pop_front(&now)) != NULL) {
+    list_each(node, &core->reads.batches)
+    {
         struct core_read_batch *batch = container_of(node, struct core_read_batch, node);
-        list_push_back(&core->reads.batches, node);
         if (!batch->answered) {
             core->stats.reads_failed_total++;
-            end_batch(core, batch, ERR_LEADER_CHANGED, UINT_MAX);
+            batch->context = core->reads.next_context++;
+            batch->lost = true;
         }
     }
+    read_ask_again(core);
 }
 
 static struct core_read_batch *first_batch(const struct core *core)

@@ -427,16 +427,12 @@ static void compared(struct backup_job *job)
     }
 }
 
-static void start_barrier(struct backup_run *run);
-
 static void barrier_passed(struct core_request *request, int error, ProtobufCMessage *response)
 {
     struct backup_run *run = request->owner;
     char why[256];
     (void)response;
-    if (error == ERR_LEADER_CHANGED) {
-        start_barrier(run);
-    } else if (error != 0) {
+    if (error != 0) {
         snprintf(why, sizeof why, "this member cannot confirm that its data is current (%s)", error_text(error));
         fail(run, why);
     } else if (kv_applied_index(core_kv(run->agent->config.core)) < run->end_index && !CANARY(LINEAGE_IS_CLUSTER_ID)) {

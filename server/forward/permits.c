@@ -86,9 +86,6 @@ static void caught_up(struct core_request *barrier, int error, ProtobufCMessage 
 {
     const struct permit_request *r = barrier->owner;
     (void)response;
-    if (error == ERR_LEADER_CHANGED && core_barrier(r->permits->services->core, barrier) == 0) {
-        return; /* a refusal would end the sender's calls here, which outlast an election */
-    }
     if (error != 0) {
         http1_error(r->request, 503, error_text(error));
         return;

@@ -178,7 +178,7 @@ static void test_without_a_quorum_a_proposal_ends_as_its_context_and_a_barrier_w
 }
 
 /* PR21378 */
-static void test_a_barrier_that_waits_when_a_leader_is_elected_is_told_so(void **state)
+static void test_a_barrier_that_waits_when_a_leader_is_elected_asks_that_leader(void **state)
 {
     (void)state;
     struct cluster_fixture c = {0};
@@ -190,7 +190,7 @@ static void test_a_barrier_that_waits_when_a_leader_is_elected_is_told_so(void *
     cluster_fixture_elect(&c, old);
     cluster_fixture_advance(&c, 100);
     assert_int_equal(barrier.ended, 1);
-    assert_int_equal(barrier.error, ERR_LEADER_CHANGED);
+    assert_int_equal(barrier.error, 0);
     cluster_fixture_close(&c);
 }
 
@@ -711,7 +711,7 @@ int main(void)
         cmocka_unit_test(test_a_leader_that_is_cut_off_is_replaced_and_its_proposals_end_as_unknown),
         cmocka_unit_test(test_a_proposal_without_leader_waits_for_the_next_one),
         cmocka_unit_test(test_without_a_quorum_a_proposal_ends_as_its_context_and_a_barrier_with_a_timeout),
-        cmocka_unit_test(test_a_barrier_that_waits_when_a_leader_is_elected_is_told_so),
+        cmocka_unit_test(test_a_barrier_that_waits_when_a_leader_is_elected_asks_that_leader),
         cmocka_unit_test(test_a_leader_that_is_cut_off_answers_no_linearizable_read),
         cmocka_unit_test(test_a_forwarded_proposal_that_got_lost_times_out),
         cmocka_unit_test(test_a_timeout_says_so_when_the_connection_to_the_leader_was_lost_meanwhile),

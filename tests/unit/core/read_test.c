@@ -43,8 +43,7 @@ static void test_a_barrier_waits_for_the_first_entry_of_the_term(void **state)
     core_fixture_close(&bed);
 }
 
-/* As in etcd: whoever waits for an index while a leader is elected is told so, and asks again. */
-static void test_a_barrier_from_before_the_election_ends_with_leader_changed(void **state)
+static void test_a_barrier_from_before_the_election_passes_after_it(void **state)
 {
     (void)state;
     struct core_fixture bed = {.log_held = true};
@@ -56,7 +55,7 @@ static void test_a_barrier_from_before_the_election_ends_with_leader_changed(voi
     bed.log_held = false;
     core_fixture_advance(&bed, 600);
     assert_int_equal(barrier.ended, 1);
-    assert_int_equal(barrier.error, ERR_LEADER_CHANGED);
+    assert_int_equal(barrier.error, 0);
     core_fixture_close(&bed);
 }
 
@@ -338,7 +337,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_barrier_waits_for_the_first_entry_of_the_term),
-        cmocka_unit_test(test_a_barrier_from_before_the_election_ends_with_leader_changed),
+        cmocka_unit_test(test_a_barrier_from_before_the_election_passes_after_it),
         cmocka_unit_test(test_barriers_time_out_and_do_not_spin_meanwhile),
         cmocka_unit_test(test_a_read_waits_until_its_index_is_applied),
         cmocka_unit_test(test_many_barriers_are_let_through_in_several_turns),
