@@ -13,14 +13,15 @@
 #include "grpc/service/revocation.h"
 
 #define FIRST_CHUNK_ROWS 10
-/* A client that reads nothing for this long loses its pin (architecture.md "pin") if anything waits for that. */
-#define STALL_MS 5000
+#define PIN_CHECK_MS 1000 /* between checks whether the stream's pin (architecture.md "pin") holds anything up */
+#define SILENT_CHECKS 5
 
 struct stream_call {
     struct core_range range;
     struct service_task task;
-    struct loop_timer stall; /* runs while the stream waits for the client to read */
-    size_t stalled_bytes;    /* call_queued when the timer was set */
+    struct loop_timer pin_check;
+    size_t checked_bytes;   /* call_queued at the last check */
+    unsigned silent_checks; /* since the client last read anything */
     struct call *call;
     struct services *services;
     uint64_t checked; /* for revocation_end_call */
@@ -38,7 +39,7 @@ struct stream_call {
 static void finish(struct stream_call *stream)
 {
     service_task_remove(&stream->task);
-    loop_timer_stop(stream->services->loop, &stream->stall);
+    loop_timer_stop(stream->services->loop, &stream->pin_check);
     range_fetch_cancel(stream->fetch);
     stream->fetch = NULL;
     if (stream->open) {
@@ -145,24 +146,25 @@ static void fill(struct stream_call *stream)
     }
 }
 
-/* Starts the stall timer, because the send queue is full. */
-static void wait_for_client(struct stream_call *stream)
+static void check_pin_later(struct stream_call *stream)
 {
     struct loop *loop = stream->services->loop;
-    stream->stalled_bytes = call_queued(stream->call);
-    loop_timer_set(loop, &stream->stall, loop_now_ms(loop) + STALL_MS);
+    stream->checked_bytes = call_queued(stream->call);
+    loop_timer_set(loop, &stream->pin_check, loop_now_ms(loop) + PIN_CHECK_MS);
 }
 
 /* The pin keeps the records of a compacted revision, or a whole database that a snapshot has replaced. In etcd too,
  * the stream fails once its revision is compacted. */
-static void stalled(struct loop_timer *timer)
+static void check_pin(struct loop_timer *timer)
 {
-    struct stream_call *stream = container_of(timer, struct stream_call, stall);
+    struct stream_call *stream = container_of(timer, struct stream_call, pin_check);
     struct call *call = stream->call;
     const struct kv *kv = core_kv(stream->services->core);
     bool compacted = stream->range.range.revision < kv_stats(kv).compact_revision;
-    if (call_queued(call) < stream->stalled_bytes || (!compacted && kv == stream->range.range.kv)) {
-        wait_for_client(stream);
+    bool silent = stream->checked_bytes > 0 && call_queued(call) == stream->checked_bytes;
+    stream->silent_checks = silent ? stream->silent_checks + 1 : 0;
+    if (!compacted && (kv == stream->range.range.kv || stream->silent_checks < SILENT_CHECKS)) {
+        check_pin_later(stream);
         return;
     }
     finish(stream);
@@ -181,7 +183,6 @@ static void run(struct service_task *task)
     }
     if (!stream->building && !call_writable(stream->call)) {
         service_task_remove(task); /* on_writable adds it again */
-        wait_for_client(stream);
         return;
     }
     if (stream->building || !cut(stream)) {
@@ -193,7 +194,7 @@ static void writable(struct call *call)
 {
     struct stream_call *stream = call->state;
     if (stream->open && list_empty(&stream->task.node) && stream->fetch == NULL) {
-        loop_timer_stop(stream->services->loop, &stream->stall);
+        stream->silent_checks = 0;
         service_task_add(stream->services, &stream->task);
     }
 }
@@ -220,6 +221,7 @@ static void resolved(struct core_range *core_range, int error)
         return;
     }
     stream->open = true;
+    check_pin_later(stream);
     stream->rows_left = stream->range.range.kvs;
     service_task_add(stream->services, &stream->task);
 }
@@ -249,7 +251,7 @@ void service_range_stream(void *service, struct call *call, const ProtobufCMessa
     stream->range.owner = stream;
     stream->range.who = who_asks;
     stream->task.run = run;
-    stream->stall.fire = stalled;
+    stream->pin_check.fire = check_pin;
     list_init(&stream->task.node);
     call->state = stream;
     call->handler = &handler;

@@ -124,4 +124,16 @@ def test_a_stopped_list_fails_only_if_it_delays_a_compaction(member):
         check_equal("the older list", old.rest.details(), "etcdserver: mvcc: required revision has been compacted")
 
 
+def test_a_slow_list_does_not_hold_up_a_compaction(member):
+    with Stubs(member) as stubs, contextlib.ExitStack() as stack:
+        fill(stubs)
+        slow = start_list(stack, member)
+        compaction = stubs.kv.Compact.future(pb.CompactionRequest(revision=stubs.put(b"other"), physical=True), timeout=PATIENCE_S)
+        with contextlib.suppress(grpc.RpcError):
+            for _ in slow.rest:
+                with contextlib.suppress(grpc.FutureTimeoutError):
+                    compaction.result(timeout=2)
+        check_equal("the list", slow.rest.details(), "etcdserver: mvcc: required revision has been compacted")
+
+
 on_one_member(tally.scenarios(globals()))
