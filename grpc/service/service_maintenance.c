@@ -44,6 +44,8 @@ static void status_errors(struct services *services, struct arena *arena, Etcdse
         response->errors[response->n_errors++] = (char *)error_text(refusal);
     } else if (!core_has_leader(services->core)) {
         response->errors[response->n_errors++] = (char *)error_text(ERR_NO_LEADER);
+    } else if (services->forwarder != NULL && services->forwarder->active) { /* it is still catching up */
+        response->errors[response->n_errors++] = (char *)error_text(ERR_MEMBER_STALLED);
     }
     for (size_t i = 0; i < count; i++) {
         response->errors[response->n_errors++] = (char *)alarm_text(alarms[i], arena);

@@ -127,7 +127,10 @@ def test_the_member_counts_as_down_in_a_removal(cluster):
                 wait_for("a refused addition", lambda s=s, probe=probe: "unhealthy" in s.cluster.MemberAdd.future(probe).details())
                 removal = s.cluster.MemberRemove.future(pb.MemberRemoveRequest(ID=id_of(healthy)))
                 check_equal(f"a removal at {at.name}", removal.details(), "etcdserver: unhealthy cluster")
-        programs.said(leader, "member", "remove", f"{id_of(member):x}")
+        with programs.begin(programs.KEDGECTL, f"--endpoints={cluster.endpoints}", "member", "replace", member.name) as replace:
+            tally.until(lambda: replace.poll() is not None or "unstarted" in programs.said(leader, "member", "list"), 60)
+            replace.terminate()
+            check("unstarted" in programs.said(leader, "member", "list"), f"it was not replaced: {programs.ended(replace)}")
         put(healthy, b"k")
         member.stop()
 

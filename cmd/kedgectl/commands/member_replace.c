@@ -158,13 +158,17 @@ static const char *plan(struct replacement *r)
 /* --- whether the cluster can spare it ----------------------------------------------------------------------------- */
 
 /* A linearizable read shows that the member reaches a quorum and has caught up. Unlike a Range, this one also works
- * under a CORRUPT alarm. */
+ * under a CORRUPT alarm. A member that cannot serve would forward it, but says so in its status. */
 static void confirm_quorum(const struct session *s, struct client *client, struct endpoint_result *result)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     const struct session_call what = {CLUSTER_MEMBER_LIST, true, s->timeout_ms};
     ProtobufCMessage *response;
     request.linearizable = true;
+    const Etcdserverpb__StatusResponse *status = (const Etcdserverpb__StatusResponse *)result->response;
+    for (size_t i = 0; result->error == NULL && i < status->n_errors; i++) {
+        result->error = error_text_is_refusal(status->errors[i]) ? status->errors[i] : NULL;
+    }
     if (result->error == NULL) {
         result->error = session_unary_on(s, client, &result->arena, &what, &request.base,
                                          &etcdserverpb__member_list_response__descriptor, &response);
