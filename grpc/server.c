@@ -354,15 +354,23 @@ void server_start(struct server *server)
 
 /* --- shutdown ----------------------------------------------------------------------------------------------------- */
 
-void server_session_gone(struct server *server)
+static void stopped(struct loop_timer *timer)
 {
-    if (!server->stopping || !list_empty(&server->ports) || server->session_count > 0 || server->on_stopped == NULL) {
-        return;
-    }
+    struct server *server = container_of(timer, struct server, grace);
     void (*on_stopped)(void *owner) = server->on_stopped;
     server->on_stopped = NULL;
-    loop_timer_stop(server->loop, &server->grace);
-    on_stopped(server->on_stopped_owner);
+    if (on_stopped != NULL) {
+        on_stopped(server->on_stopped_owner);
+    }
+}
+
+/* on_stopped runs later, because it may close the peer port, and this may be the on_close of a connection there. */
+void server_session_gone(struct server *server)
+{
+    if (server->stopping && list_empty(&server->ports) && server->session_count == 0 && server->on_stopped != NULL) {
+        server->grace.fire = stopped;
+        loop_timer_set(server->loop, &server->grace, loop_now_ms(server->loop));
+    }
 }
 
 static void close_connections(struct server *server, bool all)
