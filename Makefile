@@ -297,7 +297,7 @@ lint-scripts: ## ruff, mypy, shellcheck and go vet on files that are not in test
 	@tests/lint/scripts_test
 	@tests/lint/scripts
 
-drivers: ## build the fault matrix's Java and TypeScript drivers with all checks (needs ./bootstrap prove)
+drivers: ## build the fault matrix's Java and TypeScript drivers with all checks
 	@tests/interop/faults/drivers/build
 
 circles: all ## files of a folder that use each other in a circle
