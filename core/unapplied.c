@@ -3,6 +3,7 @@
 
 #include "base/canary.h"
 #include "base/pb/pb.h"
+#include "base/pb/wire.h"
 
 #define SCAN_ENTRIES 16384
 #define MAX_FIELDS 8 /* an entry has a header and one request */
@@ -32,27 +33,17 @@ static bool record_lease(struct unapplied *unapplied, const struct raft_entry *e
     return decoded;
 }
 
-/* Removes a varint or length-delimited field from the front of `in`, and returns its number; 0 for anything else. */
-static uint64_t skip_field(struct bytes *in)
-{
-    uint64_t tag = 0, value = 0;
-    size_t tag_len = varint_get(*in, &tag);
-    size_t value_len = tag_len == 0 ? 0 : varint_get(bytes_skip(*in, tag_len), &value);
-    uint64_t content_len = (tag & 7) == 0 ? 0 : (tag & 7) == 2 ? value : UINT64_MAX;
-    if (value_len == 0 || content_len > in->len - tag_len - value_len) {
-        return 0;
-    }
-    *in = bytes_skip(*in, tag_len + value_len + (size_t)content_len);
-    return tag >> 3;
-}
-
 /* False if the entry has an unusual form, so that only apply can tell what it does. */
 static bool record_entry(struct unapplied *unapplied, const struct raft_entry *entry)
 {
     struct bytes rest = shared_bytes(entry->data);
     for (unsigned i = 0; i < MAX_FIELDS && rest.len > 0; i++) {
-        uint64_t field = skip_field(&rest);
-        if (field == 0 || ((field == LEASE_GRANT || field == LEASE_REVOKE) && !record_lease(unapplied, entry))) {
+        struct wire_field next;
+        if (wire_next(&rest, &next) != 1 || ((next.tag & 7) != WIRE_VARINT && (next.tag & 7) != WIRE_BYTES)) {
+            return false;
+        }
+        const uint32_t field = next.tag >> 3;
+        if ((field == LEASE_GRANT || field == LEASE_REVOKE) && !record_lease(unapplied, entry)) {
             return false;
         }
         if (field >= FIRST_AUTH && field <= LAST_AUTH && field != AUTHENTICATE) {

@@ -143,3 +143,13 @@ void endpoints_free(struct endpoint_result *answers, size_t count)
         arena_free(&answers[i].arena);
     }
 }
+
+const char *endpoint_refusal(const Etcdserverpb__StatusResponse *status)
+{
+    for (size_t i = 0; i < status->n_errors; i++) {
+        if (error_text_is_refusal(status->errors[i])) {
+            return status->errors[i];
+        }
+    }
+    return NULL;
+}

@@ -45,4 +45,7 @@ struct endpoint_result *endpoints_ask(struct session *s, const char *const *endp
                                       const struct endpoint_request *question);
 void endpoints_free(struct endpoint_result *answers, size_t count);
 
+/* The error in a status that says why the member cannot serve, or NULL. */
+const char *endpoint_refusal(const Etcdserverpb__StatusResponse *status);
+
 #endif

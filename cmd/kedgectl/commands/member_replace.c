@@ -165,9 +165,8 @@ static void confirm_quorum(const struct session *s, struct client *client, struc
     const struct session_call what = {CLUSTER_MEMBER_LIST, true, s->timeout_ms};
     ProtobufCMessage *response;
     request.linearizable = true;
-    const Etcdserverpb__StatusResponse *status = (const Etcdserverpb__StatusResponse *)result->response;
-    for (size_t i = 0; result->error == NULL && i < status->n_errors; i++) {
-        result->error = error_text_is_refusal(status->errors[i]) ? status->errors[i] : NULL;
+    if (result->error == NULL) {
+        result->error = endpoint_refusal((const Etcdserverpb__StatusResponse *)result->response);
     }
     if (result->error == NULL) {
         result->error = session_unary_on(s, client, &result->arena, &what, &request.base,

@@ -45,23 +45,12 @@ static bool is_corrupt(struct source *source)
     return false;
 }
 
-/* Whether the member refuses requests while the others continue without it. */
-static bool is_refusing(const Etcdserverpb__StatusResponse *status)
-{
-    for (size_t i = 0; i < status->n_errors; i++) {
-        if (error_text_is_refusal(status->errors[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Scores the member as a snapshot source. Lower is better. */
 static int fault(struct source *source, uint64_t latest_index, uint64_t latest_term)
 {
     const Etcdserverpb__StatusResponse *s = source->status;
     bool behind = s->raftappliedindex + BEHIND_ENTRIES < latest_index || s->raftterm < latest_term || s->leader == 0 ||
-                  is_refusing(s);
+                  endpoint_refusal(s) != NULL;
     return is_corrupt(source) * 8 + behind * 4 + s->islearner * 2 + (s->leader == s->header->member_id);
 }
 
