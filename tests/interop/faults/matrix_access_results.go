@@ -81,6 +81,13 @@ func (r *results) clientRow(out io.Writer, name string) (behind []string) {
 	fmt.Fprintf(out, "| %s |\n", strings.Join(entries, " | "))
 	for _, result := range r.rounds[name] {
 		behind = append(behind, result.Kedge.Wrong...)
+		// The median would hide these in one round of three.
+		if !r.alone && result.Kedge.Lease < result.Etcd.Lease {
+			behind = append(behind, "only kedge lost the lease in a round")
+		}
+		if !r.alone && result.Kedge.Skipped > result.Etcd.Skipped {
+			behind = append(behind, "kedge skipped more events in a round")
+		}
 	}
 	return behind
 }

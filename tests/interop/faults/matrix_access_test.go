@@ -61,6 +61,8 @@ func TestClientReportFailsOnlyTheLibraryThatIsBehind(t *testing.T) {
 		{"watch silence 2.0 / 0.0 s", 2, func(s *score) { s.Silence = 2 }},
 		{"lease kept 0 / 100 %", 2, func(s *score) { s.Lease = 0 }},
 		{"skipped 1 / 0 events", 2, func(s *score) { s.Skipped = 1 }},
+		{"only kedge lost the lease in a round", 1, func(s *score) { s.Lease = 0 }},
+		{"kedge skipped more events in a round", 1, func(s *score) { s.Skipped = 1 }},
 		{"a write is lost", 1, func(s *score) { s.Wrong = []string{"a write is lost"} }},
 	} {
 		store, err := openResults(t.TempDir())
