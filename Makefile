@@ -40,7 +40,7 @@ SANFLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) -fno-sanitize-recover=all)
 SANFLAGS += $(if $(FUZZ),-fsanitize=fuzzer-no-link)
 SANFLAGS += $(if $(COVERAGE),-fprofile-instr-generate -fcoverage-mapping -fcoverage-compilation-dir=.)
 WARNINGS += $(if $(WERROR),-Werror)
-# Hardening, for builds without a sanitizer (SECURITY.md). tests/hardening reads the recorded flags.
+# Hardening, for builds without a sanitizer (SECURITY.md). tests/packaging/hardening reads the recorded flags.
 # clang 14 zeroes variables only with an additional flag.
 MACHINE  := $(shell $(CC) -dumpmachine)
 HARDENING := -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3
@@ -85,8 +85,8 @@ LIBSUPPORT := $(B)/libsupport.a
 NAMES    := kedge kedgectl kedgeutl
 PROGRAMS := $(addprefix $(BIN)/,$(NAMES))
 SIM_BIN  := $(BIN)/kedge-sim
-# T=kv or T=kv/apply runs only those tests. Without T, all run that have not opted out (tests/select-tests).
-UNIT_RUN := $(if $(T),$(filter $(patsubst %,tests/unit/%%,$(T)),$(UNIT_C)),$(shell tests/select-tests '$(SANITIZE)' $(UNIT_C)))
+# T=kv or T=kv/apply runs only those tests. Without T, all run that have not opted out (tests/runners/select-tests).
+UNIT_RUN := $(if $(T),$(filter $(patsubst %,tests/unit/%%,$(T)),$(UNIT_C)),$(shell tests/runners/select-tests '$(SANITIZE)' $(UNIT_C)))
 UNIT_BIN := $(UNIT_RUN:%.c=$(B)/%)
 FUZZ_BIN := $(patsubst %.c,$(B)/%,$(if $(T),$(filter $(patsubst %,tests/fuzz/%%,$(T)),$(FUZZ_C)),$(FUZZ_C)))
 LOAD_C    := $(sort $(wildcard tests/bench/load/*.c))
@@ -192,7 +192,7 @@ $(B)/tests/fuzz/%: $(B)/tests/fuzz/%.o $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) $(if $(findstring clang,$(CC)),-fsanitize=fuzzer,$(UNGUIDED)) $(LDLIBS)
 # A whole member runs on replacements for its clocks, threads, sockets and disks (tests/support/member_system.h).
 $(B)/tests/fuzz/member_%: LDFLAGS += $(patsubst __wrap_%,-Wl$(comma)--wrap=%,$(shell grep -oh '__wrap_\w*' tests/support/member_s*.c))
-# For tests/run-fuzz-canaries: a copy of one file with a planted bug takes the place of the original.
+# For tests/runners/run-fuzz-canaries: a copy of one file with a planted bug takes the place of the original.
 $(B)/tests/fuzz/member_planted_%: $(B)/build/fuzz/planted/%.o $(B)/tests/fuzz/member_client_fuzz.o $(LIBSUPPORT) $(LIBKEDGE)
 	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) -fsanitize=fuzzer $(LDLIBS)
 
@@ -227,11 +227,11 @@ endif
 
 .PHONY: check
 check: ## what a change must pass: unit, e2e, a short simulation, structure and documentation
-	@tests/run-check $(MAKE)
+	@tests/runners/run-check $(MAKE)
 
 .PHONY: unit
 unit: $(UNIT_BIN) ## unit tests (cmocka); T="kv/apply base": only those whose path begins so
-	@tests/run-unit $(UNIT_BIN)
+	@tests/runners/run-unit $(UNIT_BIN)
 
 .PHONY: unit-programs
 unit-programs: $(UNIT_BIN)
@@ -246,7 +246,7 @@ interop: $(PROGRAMS) $(B)/tests/unit/server/config/print_config ## against the o
 
 .PHONY: sim
 sim: $(SIM_BIN) ## deterministic simulation with fixed seeds; SECONDS=n explores new ones, SEED=n runs one
-	@tests/run-sim $(SIM_BIN)
+	@tests/runners/run-sim $(SIM_BIN)
 sim: export SEED := $(SEED)
 sim: export SIM_SECONDS := $(SECONDS)
 sim: export MEMBERS := $(MEMBERS)
@@ -254,7 +254,7 @@ sim: export MEMBERS := $(MEMBERS)
 .PHONY: canaries
 canaries: all ## bugs planted in a simulator of its own: each must be found; says how many seeds it took
 	@$(MAKE) --no-print-directory CANARIES=1 build/obj$(VARIANT)-canaries/bin/kedge-sim
-	@tests/run-canaries build/obj$(VARIANT)-canaries/bin/kedge-sim $(PROGRAMS)
+	@tests/runners/run-canaries build/obj$(VARIANT)-canaries/bin/kedge-sim $(PROGRAMS)
 canaries: export CANARY := $(CANARY)
 
 .PHONY: bench
@@ -273,7 +273,7 @@ fuzz-coverage: ## the lines that the fuzz targets reach from their seeds; CORPUS
 fuzz-programs: $(FUZZ_BIN)
 COVERED ?= grpc/ raft/peer/ kv/auth/
 fuzz-run: $(FUZZ_BIN) $(if $(COVERAGE),$(B)/whole)
-	@WHOLE=$(B)/whole COVERED='$(COVERED)' tests/run-fuzz $(or $(FUZZ_MODE),$(SECONDS),10) $(FUZZ_BIN)
+	@WHOLE=$(B)/whole COVERED='$(COVERED)' tests/runners/run-fuzz $(or $(FUZZ_MODE),$(SECONDS),10) $(FUZZ_BIN)
 $(B)/whole: $(B)/cmd/kedge/main.o $(LIB_O) $(LIBCMD)
 	$(link) $(LDLIBS)
 
@@ -283,11 +283,11 @@ prove: ## every suite of tests/suites that has no result for this commit yet (ma
 
 .PHONY: fresh
 fresh: ## both bootstrap commands in bare Debian 12 and 13 and Ubuntu 24.04 (needs root)
-	@tests/fresh
+	@tests/packaging/fresh
 
 .PHONY: image
 image: ## build both images of deploy/Dockerfile with buildah, and test them (needs root; downloads Debian once)
-	@tests/image
+	@tests/packaging/image
 
 # --- source ---------------------------------------------------------------------------------------------------------
 .PHONY: lint tidy tidy-quick lint-scripts structure circles manifests drivers docs

@@ -3,7 +3,7 @@
  * build has its own object directory and is linked only into a simulator and the servers of tests/interop/canaries.
  * One canary is enabled at a time.
  *
- * tests/run-canaries verifies that each bug is found and that no shipped binary contains any of them. */
+ * tests/runners/run-canaries verifies that each bug is found and that no shipped binary contains any of them. */
 #ifndef BASE_CANARY_H
 #define BASE_CANARY_H
 

@@ -265,7 +265,7 @@ static void aborted(int number)
     (void)!write(STDOUT_FILENO, last_words, strlen(last_words));
 }
 
-/* As tests/run-sim reads it. */
+/* As tests/runners/run-sim reads it. */
 static const char *world_of(const struct sim_config *config)
 {
     static char name[32];

@@ -2,7 +2,7 @@
  *
  * Nothing is served without a row. A gRPC method without one stops the member at startup (access_route), and HTTP
  * requests are dispatched through the rows (grpc/http/endpoints.c). A gateway route calls a gRPC method, whose row
- * applies. tests/e2e/access_test.py calls every row as every kind of caller. */
+ * applies. tests/e2e/auth/access_test.py calls every row as every kind of caller. */
 #ifndef GRPC_SERVICE_ACCESS_TABLE_H
 #define GRPC_SERVICE_ACCESS_TABLE_H
 

@@ -1,5 +1,5 @@
 /* Recovery instructions for a member that cannot start on its data. Commands are in backticks and contain this
- * member's names and addresses. tests/e2e/advice_test.py runs them. */
+ * member's names and addresses. tests/e2e/repair/advice_test.py runs them. */
 #ifndef SERVER_STARTUP_ADVICE_H
 #define SERVER_STARTUP_ADVICE_H
 

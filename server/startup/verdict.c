@@ -1,4 +1,4 @@
-/* Builds the messages of a member that waits or refuses to start. tests/e2e/advice_test.py runs their commands. */
+/* Builds the messages of a member that waits or refuses to start. tests/e2e/repair/advice_test.py runs their commands. */
 #include "server/startup/verdict.h"
 
 #include "base/error.h"

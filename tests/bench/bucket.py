@@ -1,4 +1,4 @@
-"""The tests' store of objects (tests/e2e/buckets.py) for one large upload, as much like another machine as one on loopback can be:
+"""The tests' store of objects (tests/harness/fakes/buckets.py) for one large upload, as much like another machine as one on loopback can be:
 it has what time the others leave, writes to no disk, and neither takes memory nor frees any while it works. A virtual machine that
 shares memory with its host stalls for both.
 
@@ -9,7 +9,7 @@ import mmap
 import os
 import time
 
-import buckets
+from harness.fakes import buckets
 
 PIECE = 64 << 10  # a kernel may let nobody in between while it copies one
 WORK_S, PAUSE_S = 4, 1.5

@@ -13,10 +13,10 @@ import sys
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(ROOT, "tests/e2e"))
-import certificates
-from member import Member
-from ports import free_port
+sys.path.insert(0, os.path.join(ROOT, "tests"))
+from harness import certificates
+from harness.member import Member
+from harness.ports import free_port
 
 BIN = os.path.join(ROOT, os.environ.get("KEDGE_BIN", "build"))
 LOAD = os.path.join(BIN, "bench", "load")

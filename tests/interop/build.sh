@@ -7,14 +7,14 @@
 #   build.sh              all of these
 #   build.sh older        etcd and etcdutl 3.5 and 3.6 as well (etcd35/ and
 #                         etcd36/ hold their pins), for the tests in migrate/
-#                         and tests/e2e/restore_tools_test.py
+#                         and tests/e2e/restore/restore_tools_test.py
 #   build.sh etcd36       etcd 3.6 as well
 #   build.sh robustness   etcd's robustness suite and etcd 3.6 as well, for
 #                         robustness/run
 #   build.sh kubernetes   Kubernetes' control plane as well (ten minutes, the
 #                         folder kubernetes holds its pins), for
-#                         tests/e2e/control_plane_test.py
-#   build.sh versitygw    a store of objects as well, for tests/e2e/versitygw_test.py
+#                         tests/e2e/kubernetes/control_plane_test.py
+#   build.sh versitygw    a store of objects as well, for tests/e2e/backup/versitygw_test.py
 #   build.sh soak         the soak test as well
 #
 # Several targets can be given at once.

@@ -8,8 +8,8 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "../../e2e"), os.path.dirname(HERE)]
-import cold
+sys.path[:0] = [os.path.join(HERE, "../.."), os.path.dirname(HERE)]
+from harness import cold
 from server import LOAD, ROOT, Server, fail, json, load, tool
 
 UNLIMITED = "--quota-backend-bytes=%d" % (64 << 30)

@@ -3,7 +3,7 @@
 import time
 
 from lab import fail, fill, revision, start, start_warm
-from metrics_page import metric
+from harness.clients.metrics_page import metric
 
 USUAL, UNIT, BAR_S = 500000, "keys", 5
 

@@ -4,7 +4,7 @@ import os
 import time
 
 from lab import Others, load, turns
-from metrics_page import metric
+from harness.clients.metrics_page import metric
 from server import Cluster
 
 USUAL, UNIT = 20000, "leases"

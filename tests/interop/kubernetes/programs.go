@@ -1,4 +1,4 @@
-// The pins of Kubernetes' own control plane, which tests/e2e/control_plane_test.py puts in front of three members.
+// The pins of Kubernetes' own control plane, which tests/e2e/kubernetes/control_plane_test.py puts in front of three members.
 package kubernetes
 
 import (

@@ -22,7 +22,7 @@ var portLocks struct {
 
 // FreePort finds a port below the range that the kernel hands out to outgoing
 // connections, and keeps it from other tests until this process ends: it is still
-// free when the server is restarted on it. tests/e2e/ports.py does the same.
+// free when the server is restarted on it. tests/harness/ports.py does the same.
 func FreePort() (int, error) {
 	for range 200 {
 		port := 20000 + rand.IntN(12000)

@@ -27,7 +27,7 @@ var (
 	referenceFlag = flag.String("reference", "build/interop/bin/etcd", "command of the reference")
 )
 
-// certificates is the folder that tests/e2e/certs.sh fills.
+// certificates is the folder that tests/harness/certs.sh fills.
 var certificates string
 
 // alone says that this process has a network of its own, with nothing but loopback: names of certificates are looked

@@ -1,4 +1,4 @@
-/* Files are committed safely on file systems that lack features. tests/e2e/rclone_test.py uses a real one. */
+/* Files are committed safely on file systems that lack features. tests/e2e/backup/rclone_test.py uses a real one. */
 #include "base/os/atomic_file.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* What holds for every path of the client port before a page is looked for: origins, hosts, cleaned paths, 404. These
- * need no core; the pages themselves are tried by tests/e2e/http_test.py. */
+ * need no core; the pages themselves are tried by tests/e2e/api/http_test.py. */
 #include "base/check.h"
 #include "base/net/listener.h"
 #include "grpc/http/endpoints.h"

@@ -1,4 +1,4 @@
-/* What users may do, as entries of the log and reads are judged (facts: mvcc.md "Auth"; tests/e2e/auth_test.py asks an
+/* What users may do, as entries of the log and reads are judged (facts: mvcc.md "Auth"; tests/e2e/auth/auth_test.py asks an
  * official etcd the same). */
 #include "base/error.h"
 #include "kv/auth/auth.h"

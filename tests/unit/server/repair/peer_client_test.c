@@ -1,4 +1,4 @@
-/* The repair client against scripted peers on loopback. tests/e2e/repair_requests_test.py has the real server. */
+/* The repair client against scripted peers on loopback. tests/e2e/repair/repair_requests_test.py has the real server. */
 #include "base/check.h"
 #include "base/error.h"
 #include "base/os/write_all.h"

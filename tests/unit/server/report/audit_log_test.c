@@ -1,5 +1,5 @@
 /* The thread that writes the audit log. What stands in the lines is for tests/unit/grpc/service/observe/audit_test.c and
- * tests/e2e/audit_test.py. */
+ * tests/e2e/auth/audit_test.py. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* Signed tokens (tests/e2e/token_test.py has an etcd read ours, and us read its). */
+/* Signed tokens (tests/e2e/auth/token_test.py has an etcd read ours, and us read its). */
 #include "base/error.h"
 #include "server/security/token_key.h"
 #include "server/security/token_signer.h"

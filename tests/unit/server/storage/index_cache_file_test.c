@@ -1,5 +1,5 @@
 /* The file that a member leaves for its next start. That starts use it, and when they don't, is for
- * tests/e2e/saved_index_test.py and tests/unit/kv/recovery/load_test.c. */
+ * tests/e2e/storage/saved_index_test.py and tests/unit/kv/recovery/load_test.c. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

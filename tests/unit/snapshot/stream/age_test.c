@@ -1,5 +1,5 @@
 /* Files in age's format: keys as text, all lengths, and that nothing in one can be changed unnoticed. That the official
- * program reads and writes the same is for tests/e2e/age_test.py. */
+ * program reads and writes the same is for tests/e2e/backup/age_test.py. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

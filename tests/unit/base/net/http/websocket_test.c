@@ -1,4 +1,4 @@
-/* Frames of websockets; tests/e2e/gateway_streams_test.py has a client beside etcd. */
+/* Frames of websockets; tests/e2e/api/gateway_streams_test.py has a client beside etcd. */
 #include "base/net/http/websocket.h"
 
 #include <setjmp.h>

@@ -1,0 +1,87 @@
+#!/usr/bin/python3
+# Only in make prove with the thread sanitizer: it tests the client.
+"""kedgectl check kubernetes: the load arrives, every watcher sees it, and the rest of the store is left alone.
+The verdict depends on latency, so these tests accept either."""
+
+import json
+import signal
+
+from harness import tally
+from harness.member import Member, on_one_member
+from harness.programs import KEDGECTL, begin, ctl, ended
+from harness.tally import check, check_equal, wait_for
+
+PREFIX = "/kedgectl-check-kubernetes/"
+SMALL = ["check", "kubernetes", "--nodes=100", "--pods-per-node=1", "-w", "json"]
+
+
+def expect_nothing_left(member):
+    check_equal("keys", ctl(member, "get", PREFIX, "--prefix", "--keys-only").out, "")
+    check_equal("leases", ctl(member, "lease", "list").out, "found 0 leases\n")
+
+
+def run_load(member, *flags):
+    result = ctl(member, *SMALL, *flags)
+    report = json.loads(result.out)
+    check_equal("exit status", result.status, 0 if report["pass"] else 1)
+    check(report["each_revision_once"] and report["errors"] == 0 and report["stopped"] == "", str(report))
+    # Each second has 10 lease renewals and 18 pod writes for three watchers, 10 events and a consistent read.
+    check(report["writes"] >= 38 and report["events"] >= 3 * 28 and report["consistent_read"]["count"] >= 1, str(report))
+    check(report["writes"] == report["write"]["count"] and report["watch_lag"]["count"] > 0, str(report))
+    expect_nothing_left(member)
+    return report
+
+
+def overwritten_revision(member):
+    revision = json.loads(ctl(member, "put", "other", "old", "-w", "json").out)["header"]["revision"]
+    ctl(member, "put", "other", "new")
+    return revision
+
+
+def test_a_run_with_storms_keeps_other_keys_and_their_history(member):
+    revision = overwritten_revision(member)
+    report = run_load(member, "--duration=1s", "--list-storm", "--join-storm")
+    check(report["list"]["count"] >= 3 * 70 and report["listed_keys"] >= 3 * 300, str(report))
+    check_equal("history", ctl(member, "get", "other", f"--rev={revision}").out, "other\nold\n")
+    check_equal("other keys", ctl(member, "get", "other").out, "other\nnew\n")
+
+
+def test_it_compacts_when_asked(member):
+    revision = overwritten_revision(member)
+    report = run_load(member, "--duration=1500ms", "--dialect=1.38", "--compact-interval=1s")
+    check_equal("compactions", report["compactions"], 1)
+    check("compacted" in ctl(member, "get", "other", f"--rev={revision}").errors, "the history is still there")
+
+
+def test_an_interrupted_search_cleans_up(member):
+    process = begin(KEDGECTL, f"--endpoints={member.endpoint}", *SMALL, "--find-max", "--duration=10m")
+    wait_for("an event", lambda: ctl(member, "get", PREFIX + "events/", "--prefix", "--limit=1", "--keys-only").out, 120)
+    process.send_signal(signal.SIGINT)
+    status, out, _ = ended(process, 120)
+    report = json.loads(out)
+    check_equal("result", (status, report["max_nodes"], report["limited_by"], report["confirmed"]), (1, 0, "interrupted", False))
+    expect_nothing_left(member)
+
+
+def test_it_stops_before_the_quota(_):
+    with Member(f"--quota-backend-bytes={16 << 20}") as member:
+        result = ctl(member.start(), "check", "kubernetes", "--nodes=100")
+        check(result.status == 1 and "close to its quota" in result.out, str(result))
+        check_equal("alarms", ctl(member, "alarm", "list").out, "")
+        expect_nothing_left(member)
+
+
+def test_a_prefix_with_keys_is_refused(member):
+    ctl(member, "put", PREFIX + "mine", "x")
+    result = ctl(member, *SMALL)
+    check(result.status == 3 and "has keys" in result.errors, str(result))
+    check_equal("keys", ctl(member, "del", PREFIX, "--prefix").out, "1\n")
+
+
+def test_bad_flags_are_refused(member):
+    for flag in ("--prefix=", "--nodes=0", "--api-servers=16", "--dialect=1.2", "--duration=0s", "--compact-interval=-1s"):
+        result = ctl(member, *SMALL, flag)
+        check(result.status == 128 and flag.split("=")[0] + " must" in result.errors, f"{flag}: {result}")
+
+
+on_one_member(tally.scenarios(globals()))

@@ -1,0 +1,283 @@
+#!/usr/bin/python3
+"""A member that cannot serve forwards its clients' calls. The fault here is a moved WAL segment, because that needs no privileges
+and can be undone. disk_one_full_test.py and the fault matrix have the other faults."""
+
+import concurrent.futures
+import contextlib
+import glob
+import json
+import os
+import signal
+import tempfile
+import threading
+import urllib.request
+from pathlib import Path
+
+from harness import certificates, programs, tally
+from harness.clients import gateway
+from harness.cluster import Cluster, Stubs, put
+from harness.clients.entry_points import Caller
+from etcd3.etcdrpc import rpc_pb2 as pb
+from harness.tally import check, check_equal, wait_for
+
+import grpc
+
+CAUSE = "data files were deleted or moved"
+PUT = "/etcdserverpb.KV/Put"
+
+
+@contextlib.contextmanager
+def broken(*members):
+    segments = [max(glob.glob(f"{member.data}/member/wal/*.wal")) for member in members]
+    for segment in segments:
+        os.rename(segment, segment + ".moved")
+    try:
+        for member in members:
+            wait_for(f"a failing /readyz at {member.name}", lambda member=member: not member.is_ready(30))
+        yield
+    finally:
+        for segment in segments:
+            os.rename(segment + ".moved", segment)
+    for member in members:
+        if member.running():
+            member.wait_ready()
+
+
+def id_of(member):
+    with Stubs(member) as s:
+        return s.maintenance.Status(pb.StatusRequest(), timeout=60).header.member_id
+
+
+def watch_of(s, key):
+    """The stream, and the ID of the member that serves it."""
+    watch = s.watch.Watch(iter([pb.WatchRequest(create_request=pb.WatchCreateRequest(key=key))]), timeout=120)
+    return watch, next(watch).header.member_id
+
+
+def test_every_kind_of_call_is_served(cluster):
+    leader, member = cluster.leader(), cluster.followers()[0]
+    own = id_of(member)
+    with Stubs(member) as s:
+        with broken(member):
+            watch, server = watch_of(s, b"k")  # the first call waits for a permit
+            check(server != own, "the member served the watch itself")
+            revision = s.put(b"k", b"forwarded" * 100000)
+            check_equal("the event", next(watch).events[0].kv.mod_revision, revision)
+            check_equal("a serializable read", s.kv.Range(pb.RangeRequest(key=b"k", serializable=True)).kvs[0].mod_revision, revision)
+            lease = s.lease.LeaseGrant(pb.LeaseGrantRequest(TTL=60)).ID
+            renewals = s.lease.LeaseKeepAlive(iter([pb.LeaseKeepAliveRequest(ID=lease)] * 3), timeout=60)
+            check_equal("the renewals", [response.TTL for response in renewals], [60] * 3)
+            for command in (["get", "k", "--stream"], ["member", "list"], ["alarm", "list"], ["user", "list"], ["get", "k", "--rev=999999"]):
+                check_equal(str(command), programs.ctl(member, *command), programs.ctl(leader, *command))
+            check_gateway(member, leader, lease, revision)
+            check_calls_about_the_member(member, own)
+        check("has moved" in watch.details(), "the watch did not return after the recovery")
+        check_equal("the server after the recovery", s.kv.Put(pb.PutRequest(key=b"k")).header.member_id, own)
+    wait_for("the end of the forwarding", lambda: "stopped forwarding" in member.output(100))
+
+
+def check_gateway(member, leader, lease, revision):
+    key = {"key": gateway.b64("k")}
+    check_equal("a large JSON response", gateway.post(member, "kv/range", key)["kvs"], gateway.post(leader, "kv/range", key)["kvs"])
+    gateway.post(member, "lock/unlock", {"key": gateway.post(member, "lock/lock", {"name": gateway.b64("lock"), "lease": lease})["key"]})
+    create = json.dumps({"create_request": key | {"start_revision": revision}}).encode()
+    with urllib.request.urlopen(f"http://{member.endpoint}/v3/watch", create, timeout=60) as lines:
+        check(json.loads(lines.readline())["result"]["created"], "the JSON watch was not created")
+        check_equal("the JSON event", json.loads(lines.readline())["result"]["events"][0]["kv"]["mod_revision"], str(revision))
+
+
+def check_calls_about_the_member(member, own):
+    check_equal("the member in the status", id_of(member), own)
+    check_equal("the member in a member list", gateway.post(member, "cluster/member/list", {})["header"]["member_id"], str(own))
+    health = programs.ctl(member, "endpoint", "health")
+    check(health.status != 0 and CAUSE in health.out + health.errors, f"the member looks healthy: {health}")
+    file = Path(member.folder, "saved.db")
+    programs.said(member, "snapshot", "save", str(file))
+    check(b"forwarded" in file.read_bytes(), "the snapshot lacks a write that was acknowledged here")
+
+
+def test_a_wait_for_a_lock_continues(cluster):
+    leader, member = cluster.leader(), cluster.followers()[0]
+
+    def lock(at):
+        return gateway.post(at, "lock/lock", {"name": gateway.b64("queue"), "lease": gateway.post(at, "lease/grant", {"TTL": 600})["ID"]})
+
+    def queue():
+        return programs.said(leader, "get", "queue/", "--prefix", "--keys-only").split()
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        holder, waiter = lock(leader), pool.submit(lock, member)
+        wait_for("two keys", lambda: len(queue()) == 2)
+        with broken(member):
+            put(member, b"k")
+            check(not waiter.done(), "the wait ended before the lock was free")
+            gateway.post(leader, "lock/unlock", {"key": holder["key"]})
+            check_equal("the queue", [waiter.result()["key"]], [gateway.b64(key) for key in queue()])
+
+
+def test_the_member_counts_as_down_in_a_removal(cluster):
+    leader, (member, healthy) = cluster.leader(), cluster.followers()
+    cluster.wait_connected()
+    with broken(member):
+        for at in (leader, healthy, member):
+            with Stubs(at) as s:
+                probe = pb.MemberAddRequest(peerURLs=[leader.peer_url])  # changes nothing, because the URL is taken
+                wait_for("a refused addition", lambda s=s, probe=probe: "unhealthy" in s.cluster.MemberAdd.future(probe).details())
+                removal = s.cluster.MemberRemove.future(pb.MemberRemoveRequest(ID=id_of(healthy)))
+                check_equal(f"a removal at {at.name}", removal.details(), "etcdserver: unhealthy cluster")
+        with programs.begin(programs.KEDGECTL, f"--endpoints={cluster.endpoints}", "member", "replace", member.name) as replace:
+            tally.until(lambda: replace.poll() is not None or "unstarted" in programs.said(leader, "member", "list"), 60)
+            replace.terminate()
+            check("unstarted" in programs.said(leader, "member", "list"), f"it was not replaced: {programs.ended(replace)}")
+        put(healthy, b"k")
+        member.stop()
+
+
+def test_the_peer_port_takes_no_call_without_a_permit(cluster):
+    leader, member = cluster.leader(), cluster.followers()[0]
+    address, secret = f"127.0.0.1:{leader.peer_port}", "0" * 32
+    with urllib.request.urlopen(f"{leader.peer_url}/members", timeout=60) as members:
+        caller = Caller(headers={"X-Etcd-Cluster-Id": members.headers["X-Etcd-Cluster-Id"], "X-Server-From": f"{id_of(member):x}"})
+
+    def errors():
+        check_equal("a request in the member's name", caller.http(address, "POST", "/kedge/forward/permit", secret)[0], 403)
+        with grpc.insecure_channel(address, [("grpc.use_local_subchannel_pool", 1)]) as channel:
+            return {channel.unary_unary(PUT).future(b"\n\6forged", timeout=60, metadata=metadata).details()
+                    for metadata in ([], [("kedge-forward", "")], [("kedge-forward", secret)])}
+
+    check(all("failed to connect" in error for error in errors()), "the peer port of a healthy cluster serves gRPC")
+    with broken(member):
+        put(member, b"k")
+        wait_for("a rejection of the secret", lambda: errors() == {"etcdserver: not capable"})
+    check_equal("the key", programs.said(leader, "get", "forged"), "")
+
+
+def test_without_a_target_clients_get_the_cause_and_reconnect(cluster):
+    member, states = cluster.followers()[0], []
+    put(member, b"k", b"old")
+    with Stubs(member) as s, broken(*cluster.members):
+        check_equal("a serializable read", s.kv.Range(pb.RangeRequest(key=b"k", serializable=True)).kvs[0].value, b"old")
+        s.channel.subscribe(states.append)
+
+        def reconnected():
+            check(CAUSE in s.kv.Put.future(pb.PutRequest(key=b"k"), timeout=60).details(), "a write did not get the cause")
+            return grpc.ChannelConnectivity.IDLE in states
+
+        wait_for("a GOAWAY", reconnected, pause=0.3)
+        s.channel.unsubscribe(states.append)
+
+
+def write_until(member, prefix, stop):
+    acknowledged, number = set(), 0
+    with Stubs(member) as s:
+        while not stop.wait(0.002):
+            number += 1
+            with contextlib.suppress(grpc.RpcError):
+                s.put(key := b"w/%d/%d" % (prefix, number))
+                acknowledged.add(key)
+    return acknowledged
+
+
+def test_a_second_fault_loses_and_repeats_no_write():
+    """The member that gets the calls stops, crashes, loses its files and hangs, in turn. Then the leader hangs."""
+    @contextlib.contextmanager
+    def signaled(target, number):
+        target.process.send_signal(number)
+        yield
+        if number == signal.SIGSTOP:
+            target.process.send_signal(signal.SIGCONT)
+        else:
+            target.process.wait(60)
+            target.start()
+
+    faults = [broken, *(lambda target, n=n: signaled(target, n) for n in (signal.SIGTERM, signal.SIGKILL, signal.SIGSTOP))]
+    with Cluster(5, "--unsafe-no-fsync") as cluster, concurrent.futures.ThreadPoolExecutor() as pool, contextlib.ExitStack() as stack:
+        member, stop = cluster.start().leader(), threading.Event()
+        by_id = {id_of(m): m for m in cluster.members}
+        stack.callback(stop.set)
+        writers = [pool.submit(write_until, member, prefix, stop) for prefix in range(3)]
+        with broken(member), Stubs(member) as s:
+            for fault in faults:
+                watch, server = watch_of(s, b"quiet")
+                with fault(by_id[server]):
+                    check_equal("the end of the watch", watch.code(), grpc.StatusCode.UNAVAILABLE)
+                    wait_for("a write", lambda: s.kv.Put.future(pb.PutRequest(key=b"k"), timeout=60).exception() is None)
+            check("has moved" in watch.details(), f"the watch stayed until the hung member timed out: {watch.details()}")
+            watch, server = watch_of(s, b"k")
+            leader = next(m for m in cluster.members if m not in (member, by_id[server]))
+            wait_for("a transfer", lambda: programs.ctl(cluster.leader(), "move-leader", leader.name).status == 0)
+            with signaled(leader, signal.SIGSTOP):
+                wait_for("a write", lambda: s.kv.Put.future(pb.PutRequest(key=b"k"), timeout=60).exception() is None)
+                check(next(watch).events, "the watch got no event after an election")
+            stop.set()
+            acknowledged = set().union(*(writer.result() for writer in writers))
+            versions = {kv.key: kv.version for kv in s.kv.Range(pb.RangeRequest(key=b"w/", range_end=b"w0")).kvs}
+            check_equal("lost writes", acknowledged - set(versions), set())
+            check_equal("how often each write was applied", set(versions.values()), {1})
+            watch, _ = watch_of(s, b"quiet")
+            check_equal("the exit status with a forwarded stream", member.stop(), -signal.SIGTERM)
+
+
+def add_users(ctl):
+    for command in ("user add root:pw", "user grant-role root root", "user add ann:pw", "role add a", "user grant-role ann a",
+                    "role grant-permission a readwrite a", "auth enable"):
+        check_equal(command, ctl(*command.split()).status, 0)
+
+
+def test_a_forwarded_call_has_its_clients_identity(authority):
+    """The peer certificate is named root, so a call that took the forwarding member's identity would be allowed."""
+    def ctl(name, at, *command):
+        return programs.kedgectl(*certificates.client_flags(authority, name), *command, endpoints=f"https://{at.endpoint}")
+
+    flags = [*certificates.server_flags(authority, peer="root"), "--bcrypt-cost=4", "--audit-log=-"]
+    with Cluster(3, *flags, scheme="https", identity=certificates.client_flags(authority, "root")) as cluster:
+        leader, member = cluster.start().leader(), cluster.followers()[0]
+        add_users(lambda *command: ctl("root", leader, *command))
+        with broken(member):
+            for name, *command, status in (("ann", "put", "a", "1", 0), ("ann", "put", "b", "1", 1), ("root", "put", "b", "1", 0),
+                                           ("spaced", "put", "b", "1", 1), ("nameless", "put", "a", "1", 1),
+                                           ("root", "--user=ann:pw", "put", "b", "1", 1), ("ann", "--user=root:pw", "put", "b", "1", 0),
+                                           ("ann", "--user=root:wrong", "get", "a", 2), ("ann", "user", "list", 1)):
+                result = ctl(name, member, *command)
+                check_equal(f"{command} as {name}", (result, result.status), (ctl(name, leader, *command), status))
+            check_equal("a local call with a forwarded login", ctl("ann", member, "--user=root:pw", "endpoint", "hashkv").status, 0)
+            with contextlib.closing(Caller(certificate=(authority, "ann"))) as ann:
+                check_equal("a write", ann.call(member.endpoint, PUT, {"1 key": b"a"}).error, None)
+                wait_for("one audit record of it", lambda: sum('"ann"' in line and "grpc-python" in line for m in cluster.members
+                                                               for line in m.output(1000).splitlines()) == 1)
+            check_equal("the revocation", ctl("root", leader, "user", "revoke-role", "ann", "a").status, 0)
+            check("permission denied" in ctl("ann", member, "get", "a").errors, "the revoked role still counts")
+
+
+def test_credentials_from_tls_stay_off_a_plain_peer_connection(authority):
+    identity = certificates.client_flags(authority, "root")
+    with Cluster(3, *certificates.server_flags(authority)[:4], "--bcrypt-cost=4", scheme="https", identity=identity) as cluster:
+        for member in cluster.members:
+            member.peer_url, member.initial = (text.replace("https", "http") for text in (member.peer_url, member.initial))
+        member = cluster.start().followers()[0]
+
+        def ctl(*command):
+            return programs.kedgectl(*identity, *command, endpoints=f"https://{member.endpoint}")
+
+        add_users(ctl)
+        with broken(member):
+            check_equal("a write with a certificate", ctl("put", "k", "v").status, 0)
+            for command in (["--user=root:pw", "put", "k", "v"], ["user", "add", "bob:pw"]):
+                check(CAUSE in ctl(*command).errors, f"{command} was not refused")
+            endpoints = f"--endpoints=https://{member.endpoint},https://{cluster.leader().endpoint}"
+            for program in [programs.KEDGECTL, *filter(programs.is_there, [programs.ETCDCTL])] * 4:
+                moved = programs.run(program, *identity, endpoints, "--user=root:pw", "put", "k", "v")
+                check(moved.status == 0, f"{program} did not move to the other member: {moved}")
+
+
+with Cluster(3) as three:
+    tally.in_turn([test_the_peer_port_takes_no_call_without_a_permit, test_every_kind_of_call_is_served, test_a_wait_for_a_lock_continues,
+                   test_without_a_target_clients_get_the_cause_and_reconnect, test_the_member_counts_as_down_in_a_removal],
+                  three.start(), state=three.last_words)
+tally.scenario(test_a_second_fault_loses_and_repeats_no_write)
+with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory:
+    ca = certificates.Authority(directory)
+    for file_name, subject in (("server", None), ("root", None), ("ann", None), ("spaced", "/CN=root "), ("nameless", "/O=none")):
+        ca.sign(file_name, subject=subject)
+    tally.in_turn([test_a_forwarded_call_has_its_clients_identity, test_credentials_from_tls_stay_off_a_plain_peer_connection], ca)
+tally.end()

@@ -1,0 +1,287 @@
+#!/usr/bin/python3
+# Only in make prove: it needs Helm and Kubernetes, and takes minutes.
+"""The Helm chart's restores, rollbacks and reinstall, with a real API server and controllers. kubelet.py runs the pods.
+
+tests/packaging/node/helm_test.py runs the rest of docs/guides/helm.md on a real kubelet.
+"""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+
+from harness.fakes import buckets, dns, kubelet
+from harness import programs, tally
+from harness.subjects.chart import CHART, HELM
+from harness.cluster import Cluster
+from harness.control_plane import APISERVER, CONTROLLERS, KUBECTL, ControlPlane
+from harness.programs import ROOT
+from harness.tally import check, check_equal, wait_for
+
+CONTROLLERS_USED = "statefulset,job,serviceaccount,garbagecollector,pvc-protection,disruption"
+KUBECTL_SCRIPT = """#!/bin/sh
+[ "$1" = exec ] || exec {kubectl} "$@"
+pod=$2
+shift 3
+exec /usr/bin/python3 {root}/tests/harness/fakes/kubelet.py {folder} "$pod" "$@"
+"""
+
+
+class Pod(kubelet.Pod):
+    """Adds the variables from single ConfigMap keys, which the Job kedge-check has."""
+
+    def start(self, container):
+        env = []
+        for entry in container.get("env", []):
+            if not (source := entry.get("valueFrom", {}).get("configMapKeyRef")):
+                env.append(entry)
+            elif source["key"] in (data := self.data("configmaps", source["name"], source.get("optional"))):
+                env.append({"name": entry["name"], "value": data[source["key"]]})
+        super().start(container | {"env": env})
+
+
+class Site:
+    """A control plane on kedge, and a shell whose helm and kubectl use its restricted namespace."""
+
+    def __init__(self):
+        self.folder = tempfile.mkdtemp(prefix="kedge-e2e.")
+        os.chmod(self.folder, 0o755)
+        self.store, self.bucket, self.kubelet = Cluster(1), buckets.Store(), None
+        self.plane = ControlPlane(self.store, "--advertise-address=127.0.0.1", "--allow-privileged")
+        self.api = "/api/v1/namespaces/default"
+        self.running = self.small_and_stopped = None  # revisions that later scenarios roll back to
+        tools = os.path.join(self.folder, "tools")
+        self.env = programs.environment(PATH=f"{tools}:{os.environ['PATH']}", HOME=self.folder, KUBECONFIG=self.plane.path("kubeconfig"))
+        self.env = {k: v for k, v in self.env.items() if not k.startswith("HELM_") and not k.lower().endswith("_proxy")}
+        os.mkdir(tools)
+        os.symlink(HELM, os.path.join(tools, "helm"))
+        with open(os.path.join(tools, "kubectl"), "w") as f:
+            f.write(KUBECTL_SCRIPT.format(kubectl=KUBECTL, root=ROOT, folder=self.folder))
+        os.chmod(f.name, 0o755)
+
+    def start(self):
+        image = os.path.join(self.folder, "image")
+        os.mkdir(image)
+        for program in (programs.KEDGE, programs.KEDGECTL, programs.KEDGEUTL):
+            shutil.copy(program, image)
+        self.store.start()
+        self.plane.start_server(300)
+        self.plane.run(CONTROLLERS, f"--kubeconfig={self.env['KUBECONFIG']}", "--secure-port=0", "--leader-elect=false",
+                       f"--controllers={CONTROLLERS_USED}")
+        self.sh("kubectl wait --for=create namespace/default serviceaccount/default --timeout=2m\n"
+                "kubectl label namespace default pod-security.kubernetes.io/enforce=restricted")
+        self.kubelet = kubelet.Kubelet(self.plane, self.folder, image)
+
+    def sh(self, script, good=True):
+        done = programs.run("sh", "-ec", script, cwd=ROOT, env=self.env, timeout=300)
+        check((done.status == 0) == good, f"status {done.status} of\n{script}\n{done.out}{done.errors}")
+        return done.out if good else done.out + done.errors
+
+    def page(self, tag):
+        script = programs.run(f"{ROOT}/tests/docs/run", "--show", tag, f"{ROOT}/docs/guides/helm.md").out
+        check(script.strip(), f"helm.md has no block {tag}")
+        return self.sh(script)
+
+    def upgrade(self, values, good=True):
+        return self.sh(f"helm upgrade kedge {CHART} --reuse-values --set {values}", good)
+
+    def ctl(self, member, words):
+        return self.sh(f"kubectl exec kedge-{member} -- kedgectl {words}")
+
+    def voters(self):
+        """Member IDs by name."""
+        rows = [line.split(", ") for line in self.ctl(0, "member list").splitlines()]
+        return {row[2]: row[0] for row in rows if row[1] == "started" and row[5] == "false"}
+
+    def check_data(self, members, **data):
+        check_equal("voters", sorted(self.voters()), [f"kedge-{i}" for i in range(members)])
+        for member in range(members):
+            lines = self.ctl(member, "get --prefix ''").splitlines()
+            check_equal(f"the data of kedge-{member}", dict(zip(lines[::2], lines[1::2], strict=True)), data)
+
+    def objects(self, kind):
+        return {item["metadata"]["name"]: item for item in self.plane.get(f"{self.api}/{kind}")["items"]}
+
+    def certificates(self):
+        return {name: secret["data"] for name, secret in self.objects("secrets").items() if secret["type"] == "kubernetes.io/tls"}
+
+    def stop_members(self):
+        self.upgrade("stopped=true")
+        self.sh("kubectl wait --for=jsonpath={.status.replicas}=0 statefulset/kedge --timeout=2m")
+
+    def revision(self):
+        return json.loads(self.sh("helm status kedge -o json"))["version"]
+
+    def await_refusal(self, pod, words, action):
+        seen = len(self.kubelet.log(pod))
+        action()
+        wait_for(f"the refusal of {pod}", lambda: words in self.kubelet.log(pod)[seen:])
+
+    def replace_the_first_volume(self):
+        old = self.voters()["kedge-0"]
+        self.sh("kubectl delete pvc data-kedge-0 --wait=false; kubectl delete pod kedge-0")
+        voter = re.compile(r"^(\w+), started, kedge-0, .*false$", re.MULTILINE)
+        wait_for("a new voter", lambda: set(voter.findall(self.ctl(1, "member list"))) - {old}, 240)
+
+    def restore_the_first_member_only(self, values):
+        self.stop_members()
+        self.kubelet.held = {"kedge-1", "kedge-2"}
+        self.upgrade(f"stopped=false,{values} --timeout 5s", good=False)
+        self.sh("kubectl wait --for=condition=Ready pod/kedge-0 --timeout=2m")
+        self.stop_members()
+        self.kubelet.held = set()
+
+    def close(self):
+        if self.kubelet:
+            self.kubelet.close()
+        self.plane.close()
+        self.store.close()
+        self.bucket.close()
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+
+def test_install(s):
+    check("https://kedge.default.svc:2379" in s.page("helm-install"), "the notes lack the endpoint")
+    s.check_data(3, greeting="hello")
+
+
+def test_restore(s):
+    s.page("helm-backup")
+    s.ctl(0, "put after backup")
+    s.page("helm-restore")
+    s.check_data(3, greeting="hello")
+    check(json.loads(s.ctl(1, "get size -w json"))["header"]["revision"] > 1_000_000_000, "the revision was not bumped")
+    check("data.before-first-" in s.sh("kubectl exec kedge-1 -- ls /var/lib/kedge"), "the old data is gone")
+    check("choose a new restore.id" in s.upgrade("restore.backup=other", good=False), "a changed restore was ignored")
+
+
+def test_a_failed_restore_changes_nothing(s):
+    s.ctl(0, "put after restore")
+    s.stop_members()
+    s.upgrade("stopped=false,restore.id=bad,restore.from=missing.db --timeout 10s", good=False)
+    wait_for("the error", lambda: "missing.db" in s.kubelet.log("kedge-0"))
+    s.stop_members()
+    check("Nothing new was restored" in s.upgrade("stopped=false,restore.id=first,restore.from="), "an old id restored again")
+    s.check_data(3, greeting="hello", after="restore")
+
+
+def test_a_reinstall_reuses_the_volumes_only_when_asked(s):
+    ca = s.certificates()["kedge-ca"]
+    s.sh("helm uninstall kedge")  # Helm 4.2.0's --wait sometimes fails at once, with "still exists"
+    wait_for("the end of all members", lambda: not {"kedge-0", "kedge-1", "kedge-2"} & s.objects("pods").keys())
+    check("bootstrap=false" in s.sh(f"helm install kedge {CHART}", good=False), "an install over old volumes")
+    key = os.path.join(s.folder, "identity")
+    subprocess.run(["age-keygen", "-o", key], check=True, capture_output=True)
+    literals = " ".join(f"--from-literal={k}={v}" for k, v in buckets.keys().items())
+    s.sh(f"kubectl create secret generic bucket-keys {literals}; kubectl create secret generic backup-key --from-file={key}")
+    s.sh(f"helm install kedge {CHART} --set bootstrap=false,backup.destination=bucket,backup.bucket.credentialsSecret=bucket-keys "
+         f"--set 'backup.bucket.url={s.bucket.url('prod', endpoint=s.bucket.endpoint)}' --set backup.encryptTo={{$(age-keygen -y {key})}}")
+    check(s.certificates()["kedge-ca"] == ca, "the CA changed")
+    s.check_data(3, greeting="hello", after="restore")
+
+
+def test_a_cluster_that_lost_all_volumes_waits_for_a_restore_from_its_encrypted_bucket(s):
+    s.page("helm-backup")
+    check(any(s.bucket.content(f"prod/{name}").startswith(b"age-encryption") for name in s.bucket.names("prod")), "no encrypted backup")
+    s.stop_members()
+    s.sh("kubectl delete pvc data-kedge-0 data-kedge-1 data-kedge-2")
+    seen = [len(s.kubelet.log(f"kedge-{i}")) for i in range(3)]
+    check("post-upgrade" in s.upgrade("stopped=false --timeout 30s", good=False), "the members were not started")
+    for i in range(3):
+        wait_for("the refusal", lambda i=i: re.search("cannot fetch cluster info", s.kubelet.log(f"kedge-{i}")[seen[i]:]))
+    s.stop_members()
+    s.upgrade("stopped=false,restore.id=2,restore.identitySecret=backup-key")
+    s.check_data(3, greeting="hello", after="restore")
+
+
+def test_a_volume_lost_after_a_restore_is_not_restored_again(s):
+    s.ctl(0, "put after everything")
+    s.sh("kubectl delete secret backup-key")
+    s.replace_the_first_volume()
+    s.check_data(3, greeting="hello", after="everything")
+
+
+def test_an_unfinished_restore_that_is_taken_back_starts_no_second_cluster(s):
+    s.sh(f"kubectl create secret generic backup-key --from-file={s.folder}/identity")
+    s.page("helm-backup")
+    s.ctl(0, "put old cluster")
+    s.restore_the_first_member_only("restore.id=half")
+    s.await_refusal("kedge-0", "with that restore's values", lambda: s.upgrade("stopped=false,restore.id=2 --timeout 30s", good=False))
+    wait_for("the old data", lambda: s.sh("kubectl exec kedge-1 -- kedgectl get old --print-value-only || :") == "cluster\n")
+    # A reinstall or an Argo CD sync replaces this record.
+    s.await_refusal("kedge-0", "with a new restore.id", lambda: s.sh("kubectl delete configmap kedge-bootstrap; kubectl delete pod kedge-0"))
+
+
+def test_a_restore_that_timed_out_finishes_with_the_same_values(s):
+    s.restore_the_first_member_only("restore.id=late")
+    s.upgrade("stopped=false,restore.id=late")
+    s.check_data(3, greeting="hello", after="everything")
+    check(s.objects("configmaps")["kedge-finished"]["data"]["FINISHED_TOKEN"].startswith("late-"), "the restore is not recorded")
+    s.running = s.revision()
+
+
+def test_a_restore_that_finished_after_its_timeout_is_not_repeated_for_a_lost_volume(s):
+    s.stop_members()
+    s.upgrade("stopped=false,restore.id=once --timeout 5s", good=False)
+    s.sh("kubectl rollout status statefulset/kedge --timeout=2m")
+    s.ctl(0, "put after once")
+    wait_for("three voters", lambda: len(s.voters()) == 3)
+    s.replace_the_first_volume()
+    s.sh("kubectl delete pod kedge-0; kubectl rollout status statefulset/kedge --timeout=2m")
+    wait_for("kedge-0", lambda: s.sh("kubectl exec kedge-0 -- kedgectl get after || :"))
+    s.check_data(3, greeting="hello", after="once")
+
+
+def test_a_rollback_keeps_that_restore_and_does_not_let_its_id_restore_again(s):
+    s.sh(f"helm rollback kedge {s.running} --wait")
+    s.stop_members()
+    check("Nothing new was restored" in s.upgrade("stopped=false,restore.id=once"), "the id restored again")
+    s.check_data(3, greeting="hello", after="once")
+
+
+def test_the_job_of_a_failed_upgrade_adds_no_member_to_a_smaller_cluster(s):
+    s.stop_members()
+    s.kubelet.held = {"kedge-0", "kedge-1", "kedge-2"}
+    s.upgrade("stopped=false --timeout 30s", good=False)
+    s.stop_members()
+    s.kubelet.held = set()
+    s.upgrade("stopped=false,replicas=1,restore.id=alone")
+    check(not tally.until(lambda: "kedge-1" in s.ctl(0, "member list"), 15, 1), "kedge-1 was added")
+
+
+def test_volumes_from_before_a_restore_start_no_second_cluster(s):
+    s.ctl(0, "put after alone")
+    s.stop_members()
+    s.small_and_stopped = s.revision()
+    s.await_refusal("kedge-2", "from before the restore alone", lambda: s.upgrade("stopped=false,replicas=3 --timeout 30s", good=False))
+    s.sh("kubectl delete pvc data-kedge-1 data-kedge-2 --wait=false; kubectl delete pod kedge-1 kedge-2")
+    s.upgrade("stopped=false,replicas=3")
+    s.sh("kubectl delete pod kedge-2")
+    s.upgrade("replicas=3")
+    s.check_data(3, greeting="hello", after="alone")
+
+
+def test_a_rollback_to_a_smaller_stopped_revision_removes_members_first(s):
+    s.sh(f"helm rollback kedge {s.small_and_stopped}")
+    s.stop_members()
+    s.upgrade("stopped=false")
+    s.check_data(1, greeting="hello", after="alone")
+
+
+def main():
+    if not HELM or not all(map(programs.is_there, (APISERVER, CONTROLLERS, KUBECTL))):
+        tally.skip_all("no helm or Kubernetes: ./bootstrap helm && tests/interop/build.sh kubernetes")
+    dns.alone()
+    kubelet.Pod = Pod
+    site = Site()
+    try:
+        site.start()
+        tally.in_turn(tally.scenarios(globals()), site, state=site.kubelet.last_words)
+    finally:
+        site.close()
+    tally.end()
+
+
+main()

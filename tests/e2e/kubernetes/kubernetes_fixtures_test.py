@@ -1,0 +1,61 @@
+#!/usr/bin/python3
+# Only in make prove: it downloads k8s.io/api.
+"""Each protobuf fixture of k8s.io/api, for every release in its testdata, decodes to the JSON file beside it."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+from harness import programs, tally
+from harness.clients.gateway import b64, post
+from harness.subjects.undeleting import server
+
+INTEROP = Path(__file__).resolve().parents[1] / "interop"
+GO = shutil.which("go", path=os.environ["PATH"] + ":/usr/local/go/bin")
+
+
+def testdata():
+    """Of the release that the tests' control plane has."""
+    version = re.search(r"k8s\.io/api => k8s\.io/api (\S+)", (INTEROP / "kubernetes/go.mod").read_text())[1]
+    found = subprocess.check_output([GO, "mod", "download", "-json", f"k8s.io/api@{version}"], cwd=tempfile.gettempdir())
+    return Path(json.loads(found)["Dir"]) / "testdata"
+
+
+def check_release(member, release):
+    decoded = 0
+    for stored in sorted(release.glob("*.pb")):
+        if ".after_roundtrip" in stored.name:  # what the newest release writes after it has read the fixture
+            continue
+        name, wanted = f"{release.name}/{stored.stem}", json.loads(stored.with_suffix(".json").read_text())
+        revision = post(member, "kv/put", {"key": b64(name.encode()), "value": b64(stored.read_bytes())})["header"]["revision"]
+        result = programs.ctl(member, "get", name, "-w", "kubernetes")
+        if "kind" not in wanted:  # WatchEvent, whose envelope names no type
+            tally.equal(f"{name} is refused", (result.status, result.out), (1, ""))
+            continue
+        if "metadata" in wanted:
+            wanted["metadata"]["resourceVersion"] = revision
+        tally.equal(name, (result.status, result.errors, json.loads(result.out or "null")), (0, "", wanted))
+        decoded += 1
+    print(f"{release.name}: {decoded} typed fixtures")
+    tally.expect(f"{release.name} has fixtures", decoded > 100, decoded)
+
+
+def check_table():
+    table = subprocess.check_output([GO, "run", "./kubernetes_types"], cwd=INTEROP)
+    committed = (INTEROP / "../../cmd/common/kubernetes/types.def").read_bytes()
+    tally.expect("types.def is what its generator prints", table == committed, "see tests/interop/kubernetes_types/main.go")
+
+
+if GO is None:
+    tally.skip_all("no Go")
+releases = sorted(path for path in testdata().iterdir() if path.is_dir())
+tally.expect("the testdata has earlier releases", len(releases) > 1, releases)
+with server() as running:
+    for directory in releases:
+        check_release(running, directory)
+check_table()
+tally.end()

@@ -1,0 +1,267 @@
+#!/usr/bin/python3
+"""kedgeutl restore and recover with a second fault, or with an operator's mistake."""
+# Only in make prove: each scenario starts a cluster, and most wait for promotions.
+
+import os
+import re
+import shutil
+import sys
+import time
+from pathlib import Path
+
+from harness.fakes import buckets
+from harness import tally, versitygw
+from e2e.restore.emergency_test import done, refused
+from harness.init_cluster import InitCluster
+from harness.ports import free_port
+from harness.programs import environment, skip_without_failpoints
+from harness.tally import check, check_equal, wait_for
+
+
+def with_cluster(**options):
+    def decorate(test):
+        def wrapped():
+            with InitCluster(**options) as cluster:
+                try:
+                    cluster.start()
+                    cluster.put("a")
+                    cluster.back_up()
+                    test(cluster, *cluster.hosts)
+                except AssertionError as error:
+                    raise AssertionError(f"{error}\n{cluster.last_words()}") from error
+
+        wrapped.__name__ = test.__name__
+        return wrapped
+
+    return decorate
+
+
+def supervise(cluster, keys):
+    """Restarts members that fail, as systemd does, until all are voters of one cluster."""
+
+    def is_whole():
+        for host in cluster.hosts:
+            if not host.running():
+                host.begin()
+        lists = {cluster.ctl("member", "list", at=host).out for host in cluster.hosts}
+        return len(lists) == 1 and [line.endswith("false") for line in lists.pop().splitlines()] == [True] * len(cluster.hosts)
+
+    wait_for("one cluster of voters", is_whole, pause=0.5)
+    for host in cluster.hosts:
+        check_equal(f"the keys of {host.name}", cluster.keys(host), keys)
+
+
+@with_cluster()
+def test_a_restore_on_every_host_ends_in_one_cluster(cluster, *hosts):
+    cluster.kill()
+    for host in hosts:
+        done(host, "restore", f"--identity={cluster.key}")
+    supervise(cluster, ["a"])
+
+
+@with_cluster()
+def test_every_disk_is_lost(cluster, m1, *_):
+    cluster.said("user", "add", "root", "--no-password")
+    cluster.said("user", "grant-role", "root", "root")
+    check_equal("auth enable", cluster.ctl("auth", "enable").status, 0)
+    cluster.wait_archived(cluster.put("b"))
+    cluster.kill()
+    for host in cluster.hosts:
+        shutil.rmtree(host.data)
+    refused(m1, "run `kedgeutl restore --require-majority`", "recover")
+    done(m1, "restore", f"--identity={cluster.key}")
+    supervise(cluster, ["a", "b"])
+
+
+@with_cluster()
+def test_the_others_start_first_and_the_restored_database_was_corrupt(cluster, m1, m2, m3):
+    cluster.kill()
+    with open(f"{m1.data}/member/snap/db", "r+b") as file:
+        file.write(os.urandom(8192))
+    done(m1, "restore", f"--identity={cluster.key}")
+    cluster.start(m2, m3)
+    cluster.put("old")
+    m1.begin()
+    check_equal("the exit status of the restored member", m1.process.wait(60), 1)
+    check("has writes from after the restore" in m1.output(), m1.output())
+    check_equal("the old cluster's keys", cluster.keys(m2), ["a", "old"])
+    cluster.kill()
+    refused(m1, "have moved on without it", "recover")
+    done(m1, "restore", m1.data)
+    cluster.start(m1)
+    supervise(cluster, ["a"])
+
+
+@with_cluster(settings="wal-dir: DATA.wal\n")
+def test_a_second_restore_with_a_dedicated_wal_directory(cluster, m1, m2, _):
+    revision = cluster.put("b")
+    cluster.wait_archived(revision)
+    lineage = re.search(r"lineage (\w+)", done(m1, "restore", "--dry-run", f"--identity={cluster.key}"))[1]
+    cluster.kill()
+    done(m1, "restore", f"--revision={revision - 1}", f"--identity={cluster.key}")
+    cluster.start(m1)
+    supervise(cluster, ["a"])
+    seen = cluster.put("c")
+    cluster.kill()
+    done(m2, "restore", f"--revision={revision}", f"--lineage={lineage}", f"--identity={cluster.key}")
+    check(list(Path(f"{m2.data}.wal/damaged").glob("*-restore/*.wal")), "the old WAL was not kept")
+    cluster.start(m2)
+    supervise(cluster, ["a", "b"])
+    check(cluster.put("d") > seen, "a revision was used twice")
+
+
+@with_cluster()
+def test_recover_does_not_call_backups_of_two_lineages_unreadable(cluster, m1, _m2, m3):
+    revision = cluster.put("b")
+    cluster.wait_archived(revision)
+    cluster.kill()
+    done(m1, "restore", f"--revision={revision - 1}", f"--identity={cluster.key}")
+    cluster.start(m1)
+    cluster.back_up()
+    cluster.kill()
+    shutil.rmtree(m3.data)
+    refused(m3, "`kedgeutl restore --require-majority --lineage`", "recover", "--dry-run")
+
+
+@with_cluster()
+def test_the_later_of_two_recoveries_wins(cluster, m1, m2, m3):
+    cluster.kill()
+    os.rename(cluster.backups, f"{cluster.backups}.unmounted")
+    refused(m1, "the backups may have more data", "recover")
+    done(m1, "recover", "--force")
+    cluster.start(m1)
+    seen = cluster.put("abandoned")
+    m1.stop()
+    second = int(time.time())
+    wait_for("the next second", lambda: time.time() >= second + 1)
+    done(m2, "recover", "--force")
+    cluster.start(m2)
+    check(cluster.put("b") > seen, "a revision was used twice")
+    m2.stop()
+    cluster.start(m1)
+    m2.begin()
+    check_equal("the exit status of the later one, started second", m2.process.wait(60), 1)
+    m1.stop()
+    cluster.start(m2)
+    m3.begin()
+    cluster.wait_joined(m2, m3, voters=True)
+    supervise(cluster, ["a", "b"])
+
+
+@with_cluster()
+def test_a_member_that_was_joining_an_abandoned_recovery_joins_the_later_one(cluster, m1, m2, m3):
+    cluster.kill()
+    os.rename(cluster.backups, f"{cluster.backups}.unmounted")
+    done(m1, "recover", "--force")
+    cluster.start(m1)
+    settings = m3.config.read_text()
+    m3.config.write_text(re.sub(r"(listen-peer-urls: .*:)\d+", rf"\g<1>{free_port()}", settings))  # so that no snapshot reaches it
+    m3.begin()
+    wait_for("m3 to join m1", lambda: "starting local member" in m3.output(1000).partition("joining the cluster as a learner")[2])
+    cluster.kill()
+    m3.config.write_text(settings)
+    m3.begin()
+    done(m2, "recover", "--force")
+    cluster.start(m2)
+    m3.wait_ready()
+    check_equal("the keys of m3", cluster.keys(m3), ["a"])
+
+
+@with_cluster()
+def test_a_removed_member_restores_nothing(cluster, m1, _, m3):
+    wait_for("the removal", lambda: cluster.ctl("member", "remove", "m3", at=m1).status == 0, pause=0.5)
+    m3.process.wait(60)
+    refused(m3, "has removed this member", "restore", f"--identity={cluster.key}")
+    refused(m3, "has removed this member", "recover")
+
+
+@with_cluster()
+def test_a_restore_reports_writes_that_are_only_in_the_wal(cluster, m1, *_):
+    cluster.put("b")
+    cluster.keys(m1)
+    cluster.kill()
+    for segment in Path(cluster.backups).rglob("*.wal*"):
+        segment.unlink()
+    check("leaves out the later writes" in done(m1, "restore", "--dry-run", f"--identity={cluster.key}"), "no warning")
+    check("--at is empty" in m1.tool("restore", "--at=", f"--identity={cluster.key}").errors, "an empty time was accepted")
+    check("corrupt" not in refused(m1, "--identity", "restore").errors, "a missing key is blamed on the backup")
+
+
+@with_cluster(size=5)
+def test_recover_names_the_better_choice(cluster, m1, m2, *others):
+    m1.kill()
+    cluster.wait_archived(cluster.put("b"))
+    check_equal("the keys", cluster.keys(m2), ["a", "b"])
+    cluster.kill(*others)
+    refused(m1, "m2 has the most data", "recover")
+    m2.kill()
+    refused(m1, "the backups have more data", "recover")
+    m1.begin()
+    mark = Path(m2.data, "member/repair-hash")
+    mark.touch()
+    refused(m2, "differed from the majority's", "recover")
+    mark.unlink()
+    done(m2, "recover")
+    cluster.start(m2)
+    supervise(cluster, ["a", "b"])
+
+
+@with_cluster()
+def test_a_late_survivor_does_not_recover_again(cluster, m1, m2, m3):
+    cluster.kill()
+    m2.begin()
+    wait_for("a refusal", lambda: "no recovery is needed" in m1.tool("recover", "--dry-run").errors)
+    m2.kill()
+    done(m1, "recover", "--force")
+    cluster.start(m1)
+    refused(m3, "expects this member", "recover")
+    cluster.back_up()
+    m1.kill()
+    refused(m3, "restored or recovered without this member", "recover")
+
+
+@with_cluster()
+def test_an_interrupted_recovery_loses_nothing(cluster, m1, *_):
+    skip_without_failpoints()
+    cluster.put("b")
+    check_equal("the keys", cluster.keys(m1), ["a", "b"])
+    cluster.kill()
+    for name in ("restoreBeforePlace", "restoreAfterSetAside"):
+        result = m1.tool("recover", "--force", env=environment(GOFAIL_FAILPOINTS=f"{name}=panic"))
+        check(result.status not in (0, 1), f"{name} was not reached: {result}")
+    refused(m1, "an earlier run was interrupted", "recover", "--force")
+    refused(m1, "an earlier run was interrupted", "restore", f"--identity={cluster.key}")
+    done(m1, "restore", next(Path(m1.data, "damaged").glob("*-restore")))
+    cluster.start(m1)
+    supervise(cluster, ["a", "b"])
+
+
+def test_the_credentials_of_a_bucket_come_from_the_environment_file():
+    if not versitygw.is_built():
+        raise tally.Skipped("the S3 server is not built")
+    with InitCluster(size=1, backups="s3://bucket/prod") as cluster:
+        (m1,) = cluster.hosts
+        os.mkdir(f"{cluster.top}/s3")
+        server = versitygw.Gateway(f"{cluster.top}/s3")
+        try:
+            server.make("bucket")
+            m1.environment = buckets.keys() | {"AWS_ENDPOINT_URL": server.endpoint}
+            with open(m1.config.with_name("kedge.env"), "a") as file:
+                file.writelines(f'{name}="{value}"\r\n' for name, value in m1.environment.items())
+            cluster.start()
+            cluster.put("a")
+            cluster.back_up()
+            cluster.kill()
+            # The endpoint is given twice, so that no request leaves the machine if the file is not read.
+            without_keys = {name: value for name, value in environment().items() if not name.startswith("AWS_")}
+            done(m1, "restore", f"--identity={cluster.key}", env=without_keys | {"AWS_ENDPOINT_URL": server.endpoint})
+            cluster.start()
+            check_equal("the keys", cluster.keys(m1), ["a"])
+        finally:
+            server.close()
+
+
+for scenario in tally.scenarios(globals()):
+    if sys.argv[1:] in ([], [scenario.__name__]):
+        tally.scenario(scenario)
+tally.end()

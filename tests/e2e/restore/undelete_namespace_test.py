@@ -1,0 +1,181 @@
+#!/usr/bin/python3
+"""kedgectl undelete --namespace on stored objects of our own. lost_namespace_test.py runs it with Kubernetes."""
+
+import time
+
+from harness.subjects import archive
+from harness import programs, tally
+from harness.programs import said
+from harness.subjects.stored_objects import DELETION_TIMESTAMP, custom, documents, envelope, managed_fields, message, metadata, owner, store
+from harness.tally import check, check_equal, wait_for
+from harness.subjects.undeleting import compact, delete, refused, server, undelete
+
+SHOP = "--namespace=shop"
+
+
+def namespace(*meta):
+    return envelope("v1", "Namespace", metadata("shop", "", *meta), (3, message((1, "Active"))))
+
+
+def config_map(name, *meta, more=()):
+    return envelope("v1", "ConfigMap", metadata(name, "shop", *meta), (2, message((1, "k"), (2, name))), *more)
+
+
+def fill(m, objects):
+    """Returns the last revision."""
+    return max(store(m, key, value) for key, value in ({"namespaces/shop": namespace()} | objects).items())
+
+
+def delete_namespace(m, objects, finish=True):
+    """In Kubernetes' order. Returns the revision of the deletionTimestamp."""
+    revision = store(m, "namespaces/shop", namespace(DELETION_TIMESTAMP))
+    for key in objects:
+        delete(m, f"/registry/{key}".encode())
+    store(m, "namespaces/shop", namespace(DELETION_TIMESTAMP, managed_fields("controller")))
+    if finish:
+        delete(m, b"/registry/namespaces/shop")
+    return revision
+
+
+def snapshot(m, name):
+    said(m, "snapshot", "save", f"{m.folder}/{name}.db")
+    return f"--from={m.folder}/{name}.db"
+
+
+def names(result, status=0):
+    check_equal(f"the exit status of {result}", result.status, status)
+    return [o["metadata"]["name"] for o in documents(result.out)]
+
+
+def owners(result):
+    return {o["metadata"]["name"]: [r["name"] for r in o["metadata"]["ownerReferences"]]
+            for o in documents(result.out) if "ownerReferences" in o["metadata"]}
+
+
+def test_objects_are_chosen_and_cleaned():
+    objects = {
+        "example.com/widgets/shop/top": custom("top", "shop", spec={"n": 1}, status={"ready": True}),
+        "configmaps/shop/child": config_map("child", owner("top")),
+        "configmaps/shop/grandchild": config_map("grandchild", owner("child")),
+        "configmaps/shop/owned": config_map("owned", owner("top", False), DELETION_TIMESTAMP, (10, 30), managed_fields("x")),
+        "configmaps/shop/of-tenants": config_map("of-tenants", owner("tenant"), owner("gone", False), owner("leaving", False)),
+        "configmaps/shop/of-shop": config_map("of-shop", owner("shop")),
+        "configmaps/shop/hen": config_map("hen", owner("egg")),
+        "configmaps/shop/egg": config_map("egg", owner("hen")),
+        "events/shop/e": b"k8s:enc:kms:v2:x",
+        "leases/shop/l": envelope("coordination.k8s.io/v1", "Lease", metadata("l", "shop")),
+    }
+    others = {"example.com/tenants/tenant": custom("tenant"), "example.com/tenants/gone": custom("gone"),
+              "example.com/shop/cluster-scoped": custom("cluster-scoped"), "configmaps/shop2/shop": custom("shop", "shop2")}
+    with server() as m:
+        fill(m, objects | others)
+        delete_namespace(m, objects)
+        backup = snapshot(m, "after")
+        store(m, "example.com/tenants/gone", custom("same-name-with-another-uid"))
+        last = store(m, "minions/leaving", envelope("v1", "Node", metadata("leaving", "", DELETION_TIMESTAMP)))
+        result = undelete(m, SHOP)
+        check_equal("the objects", names(result), ["shop", "top", "owned", "of-tenants", "of-shop", "hen", "egg"])
+        check_equal("the first three", documents(result.out)[:3], [
+            {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}},
+            {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "top", "namespace": "shop"}, "spec": {"n": 1}},
+            {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "owned", "namespace": "shop"}, "data": {"k": "owned"}}])
+        check_equal("only a living owner stays", owners(result), {"of-tenants": ["tenant"]})
+        check("2 that a controller creates again, 2 Events and Leases" in result.errors, result.errors)
+        check_equal("from a backup", undelete(m, SHOP, backup).out, result.out)
+        check_equal("nothing was written", archive.revision_of(m), last)
+
+        m.stop()
+        alone = undelete(m, SHOP, backup, "--command-timeout=100ms", "--dial-timeout=100ms")
+        check_equal("without a cluster", (names(alone), owners(alone)), (names(result), {}))
+        check("cannot ask the cluster" in alone.errors, alone.errors)
+
+
+def test_objects_that_need_a_manual_step_are_named():
+    objects = {
+        "persistentvolumeclaims/shop/bound": envelope("v1", "PersistentVolumeClaim", metadata("bound", "shop"), (2, message((3, "volume")))),
+        "persistentvolumeclaims/shop/pending": envelope("v1", "PersistentVolumeClaim", metadata("pending", "shop")),
+        "secrets/shop/token": envelope("v1", "Secret", metadata("token", "shop"), (3, "kubernetes.io/service-account-token")),
+        "serviceaccounts/shop/default": envelope("v1", "ServiceAccount", metadata("default", "shop"), (3, message((1, "registry")))),
+        "example.com/widgets/shop/top": custom("top", "shop"),
+        "configmaps/shop/child": config_map("child", owner("top")),
+        "configmaps/shop/grandchild": config_map("grandchild", owner("child")),
+    }
+    with server() as m:
+        fill(m, objects)
+        delete_namespace(m, objects)
+        warnings = [line for line in undelete(m, SHOP).errors.splitlines() if line.startswith("Warning")]
+        named = [name for name in ("bound", "pending", "token", "default", "child", "grandchild") if any(f"/shop/{name}" in w for w in warnings)]
+        check_equal(f"the objects in {warnings}", named, ["bound", "token", "default", "child"])
+
+
+def test_the_point_in_time():
+    objects = {"configmaps/shop/a": config_map("a"), "configmaps/shop/b": config_map("b")}
+    with server() as m:
+        refused(m, [SHOP], "no deletion", "--at")
+        last = fill(m, objects)
+        refused(m, [SHOP], "no deletion", "--at")
+        refused(m, ["--namespace=shoop", f"--revision={last}"], "did not exist", "Check the name")
+        before = snapshot(m, "before")
+        second = int(time.time()) + 1
+        wait_for("the next second", lambda: time.time() > second + 0.1)
+        terminated = delete_namespace(m, ["configmaps/shop/a"], finish=False)
+        stuck = undelete(m, SHOP)
+        check(names(stuck) == ["shop", "a", "b"] and "still terminating" in stuck.errors, stuck)
+        delete(m, b"/registry/configmaps/shop/b")
+        delete(m, b"/registry/namespaces/shop")
+        after = snapshot(m, "after")
+        at = time.strftime("--at=%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
+        for args in ([], [at], [before], [after]):
+            check_equal(f"with {args}", names(undelete(m, SHOP, *args)), ["shop", "a", "b"])
+        for source in ([], [after]):
+            check_equal("an earlier revision", names(undelete(m, SHOP, *source, f"--revision={last - 1}")), ["shop", "a"])
+            refused(m, [SHOP, *source, f"--revision={terminated + 1}"], "already being deleted", "--allow-incomplete")
+            left = undelete(m, SHOP, *source, f"--revision={terminated + 1}", "--allow-incomplete")
+            check_equal("what was left", names(left), ["shop", "b"])
+        refused(m, [SHOP, before, "--revision=999"], "999")
+
+        store(m, "namespaces/shop", namespace())
+        check_equal("after it was created again", names(undelete(m, SHOP)), ["shop", "a", "b"])
+        refused(m, [SHOP, snapshot(m, "again")], "created again", f"--revision {last}")
+        delete(m, b"/registry/namespaces/shop")
+        check_equal("the latest deletion", names(undelete(m, SHOP)), ["shop"])
+
+
+def test_a_compacted_revision_is_not_replaced_by_a_later_one():
+    objects = {"configmaps/shop/a": config_map("a")}
+    with server() as m:
+        fill(m, objects)
+        compact(m, delete_namespace(m, objects))
+        refused(m, [SHOP], "compacted", "--from", "--at")
+        refused(m, [SHOP, snapshot(m, "compacted")], "before its deletion", "--at")
+
+
+def test_objects_that_cannot_be_decoded_are_listed():
+    objects = {
+        "secrets/shop/encrypted": b"k8s:enc:aescbc:v1:key:x",
+        "configmaps/shop/newer": config_map("newer", more=[(99, 1)]),
+        "configmaps/shop/child": config_map("child", owner("newer")),
+        "pods/shop/newer-status": envelope("v1", "Pod", metadata("newer-status", "shop"), (3, message((999, 1)))),
+    }
+    with server() as m:
+        fill(m, objects)
+        delete_namespace(m, objects)
+        result = undelete(m, SHOP)
+        check_equal("the objects", (names(result, 1), owners(result)), (["shop", "child", "newer-status"], {}))
+        for text in ("shop/encrypted is encrypted", "shop/newer has a field", "lacks 2 objects", "--allow-incomplete"):
+            check(text in result.errors, f"wanted {text!r}: {result.errors}")
+        check_equal("allowed", names(undelete(m, SHOP, "--allow-incomplete"), 1), ["shop", "newer", "newer-status"])
+
+        for args, text in ((["--namespace="], "lowercase"), (["--namespace=a/b"], "lowercase"), ([SHOP, "key"], "not both"),
+                           ([SHOP, "--prefix"], "not both"), ([SHOP, "--dry-run"], "only prints"), ([SHOP, "--force"], "only prints"),
+                           ([SHOP, "-w", "table"], "always prints JSON"), (["key", "--allow-incomplete"], "needs --from")):
+            refused(m, args, text)
+        with open("/dev/full", "w") as full:
+            process = programs.begin(programs.KEDGECTL, f"--endpoints={m.endpoint}", "undelete", SHOP, stdout=full)
+        result = programs.ended(process)
+        check(result.status == 1 and "cannot write" in result.errors, result)
+
+
+for test in tally.scenarios(globals()):
+    tally.scenario(test)
+tally.end()

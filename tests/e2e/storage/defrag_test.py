@@ -1,0 +1,173 @@
+#!/usr/bin/python3
+"""Defragment: the file gets smaller while clients read and write, a store at its quota is written to again afterwards, and
+a SIGKILL at any moment of it leaves a store with the same content."""
+
+import json
+import os
+import random
+import subprocess
+import threading
+import time
+
+from harness import tally
+from harness.member import Member
+from harness.programs import KEDGECTL, begin, kedgectl, said, skip_without_failpoints
+from harness.tally import check
+
+UNHEARD = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+VALUE = "v" * 20000
+KEYS = 400
+
+
+def ctl(member, *arguments):
+    return said(member, "--command-timeout=30s", *arguments)
+
+
+def status(member):
+    return json.loads(ctl(member, "endpoint", "status", "-w", "json"))[0]["Status"]
+
+
+def hash_at(member, revision):
+    answer = json.loads(ctl(member, "endpoint", "hashkv", "--rev", str(revision), "-w", "json"))
+    return answer[0]["HashKV"]["hash"]
+
+
+def fill(member, keys=KEYS, value=VALUE):
+    """Puts of many keys in few transactions. How the last one ended."""
+    result = None
+    for first in range(0, keys, 40):
+        lines = "".join(f"put k{n:05} {value}\n" for n in range(first, min(first + 40, keys)))
+        result = kedgectl("txn", endpoints=member.endpoint, stdin=f"\n{lines}\n\n")
+        if result.status != 0:
+            break
+    return result
+
+
+def compact(member):
+    revision = status(member)["header"]["revision"]
+    ctl(member, "compaction", "--physical", str(revision))
+    return revision
+
+
+def test_the_file_gets_smaller_while_clients_read_and_write(member):
+    fill(member)
+    ctl(member, "put", "stays", "here")
+    ctl(member, "del", "k", "--prefix", "--range")
+    compact(member)  # the hash at the very revision of a compaction is another one after a restart, with etcd too
+    ctl(member, "put", "behind", "it")
+    before = status(member)
+    revision = before["header"]["revision"]
+    content = hash_at(member, revision)
+    over, faults = threading.Event(), []
+
+    def work(n):
+        count = 0
+        try:
+            while not over.is_set():
+                count += 1
+                ctl(member, "put", f"w{n}", str(count))
+                got = ctl(member, "get", f"w{n}", "--print-value-only").strip()
+                check(got == str(count), f"read {got} after {count} was written")
+        except Exception as error:  # noqa: BLE001
+            faults.append(error)
+
+    threads = [threading.Thread(target=work, args=(n,)) for n in range(2)]
+    for thread in threads:
+        thread.start()
+    for _ in range(3):
+        ctl(member, "defrag")
+    over.set()
+    for thread in threads:
+        thread.join()
+    if faults:
+        raise faults[0]
+    after = status(member)
+    check(int(after["dbSize"]) * 4 <= int(before["dbSize"]), f"{before['dbSize']} bytes before, {after['dbSize']} after")
+    size = os.path.getsize(os.path.join(member.data, "member/snap/db"))
+    check(size <= int(before["dbSize"]) // 4, "the file is as large as it was")
+    check(hash_at(member, revision) == content, "the history's hash has changed")
+    member.stop()
+    member.start()
+    again, stays = hash_at(member, revision), ctl(member, "get", "stays", "--print-value-only")
+    check(again == content and stays.strip() == "here", f"after a restart: hash {again}, was {content}; {stays}")
+
+
+def test_a_store_at_its_quota_is_written_to_again(member):
+    refused = fill(member, keys=2000)
+    reached = refused.status != 0 and "database space exceeded" in refused.errors
+    check(reached, f"the quota was not reached: {refused.errors[:300]}")
+    ctl(member, "del", "k", "--prefix", "--range")
+    compact(member)
+    ctl(member, "defrag")
+    ctl(member, "alarm", "disarm")
+    ctl(member, "put", "a", "b")
+    again = fill(member, keys=100)
+    check(again.status == 0, f"still no room: {again.errors[:300]}, {status(member)}")
+
+
+def test_a_store_at_the_end_of_its_address_space_is_written_to_again(member):
+    test_a_store_at_its_quota_is_written_to_again(member)
+
+
+def test_a_kill_at_any_moment_leaves_the_store_as_it_was(member):
+    fill(member)
+    ctl(member, "del", "k001", "k003")
+    compact(member)
+    for attempt in range(4):
+        fill(member, keys=120)
+        ctl(member, "del", "k00000", "k00100")
+        ctl(member, "put", "behind", "it")
+        last = status(member)["header"]["revision"]
+        ctl(member, "compaction", str(last - 1))
+        content = hash_at(member, last)
+        asked = begin(KEDGECTL, f"--endpoints={member.endpoint}", "defrag", **UNHEARD)
+        time.sleep(random.uniform(0, 0.12))
+        member.kill()
+        asked.wait(30)
+        member.start()
+        check(hash_at(member, last) == content, f"attempt {attempt}: the history's hash has changed")
+        left = [name for name in os.listdir(os.path.join(member.data, "member/snap")) if "tmp" in name]
+        check(not left, f"attempt {attempt}: {left} are left")
+
+
+def test_a_crash_at_each_step_leaves_the_store_as_it_was(member):
+    """etcd#14685: the revision and the hash are those of before, whatever was applied meanwhile."""
+    skip_without_failpoints()
+    # After a failed rename the member must exit too, because the next start removes the copy as a leftover.
+    for step in ("defragBeforeCopy=panic", "defragBeforeRename=panic", 'defragBeforeRename=return("")', "defragAfterRename=panic"):
+        member.stop()
+        member.environment = {"GOFAIL_FAILPOINTS": step}
+        member.start()
+        fill(member, keys=120)
+        ctl(member, "del", "k00000", "k00100")
+        ctl(member, "put", "behind", "it")
+        last = status(member)["header"]["revision"]
+        ctl(member, "compaction", "--physical", str(last - 1))
+        content = hash_at(member, last)
+        writer = begin(KEDGECTL, f"--endpoints={member.endpoint}", "put", "meanwhile", step, **UNHEARD)
+        kedgectl("--command-timeout=30s", "defrag", endpoints=member.endpoint)
+        writer.kill()
+        writer.wait()
+        member.process.wait(30)  # of the crash
+        member.environment = {}
+        member.start()
+        check(hash_at(member, last) == content and status(member)["header"]["revision"] >= last, f"{step}: another content")
+
+
+FLAGS = {
+    test_a_store_at_its_quota_is_written_to_again: ["--quota-backend-bytes=16777216"],
+    test_a_store_at_the_end_of_its_address_space_is_written_to_again: [
+        "--backend-map-bytes=33554432",
+        "--quota-backend-bytes=-1",
+    ],
+}
+
+
+def main():
+    for test in tally.scenarios(globals()):
+        with Member(*FLAGS.get(test, [])) as member:
+            tally.scenario(lambda: test(member.start()), name=test.__name__, state=member.output)
+    tally.end()
+
+
+main()

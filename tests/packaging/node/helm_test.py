@@ -1,0 +1,347 @@
+#!/usr/bin/python3
+"""The Helm chart and the plain manifests on a real kubelet, with the commands of their guides, while a client writes.
+
+Usage: helm_test.py [SCENARIO...]
+
+Each group in GROUPS has a restricted namespace. Its first scenario creates the cluster, so it runs with any other of the group.
+tests/e2e/kubernetes/helm_test.py covers failed restores, reinstalls and buckets, because their many restarts are too slow under emulation.
+"""
+
+import base64
+import contextlib
+import json
+import sys
+
+import node
+import yaml
+from tenant import Tenant
+from worker_node import WorkerCluster
+
+# isort: split
+import argo
+from harness import tally
+from harness.certificates import Authority
+from harness.subjects.chart import HELM
+from harness.control_plane import Refused
+from harness.tally import check, check_equal
+
+CHART = "deploy/helm/kedge"
+IMAGE = "image.repository=registry.example.com/kedge,image.tag=latest"
+MEMBER_LABELS = "app.kubernetes.io/component=member"
+PROBES = {"startup": {"periodSeconds": 10, "timeoutSeconds": 30}, "liveness": {"periodSeconds": 60, "timeoutSeconds": 30},
+          "readiness": {"periodSeconds": 10, "timeoutSeconds": 30}}
+# All members share one slow node.
+EMULATION = {
+    "antiAffinity": "preferred", "probes": PROBES, "flags": {"heartbeat-interval": 1000, "election-timeout": 10000},
+    "env": [{"name": "ETCDCTL_DIAL_TIMEOUT", "value": "20s"}, {"name": "ETCDCTL_COMMAND_TIMEOUT", "value": "30s"}],
+}
+
+
+def blocks(page, tag):
+    script = node.run(node.ROOT / "tests/docs/run", "--show", tag, node.ROOT / "docs/guides" / page)
+    check(script.strip(), f"{page} has no block {tag}")
+    return script
+
+
+def emulated(t, script):
+    """Adds the values for emulation wherever the script renders a new release."""
+    values = t.write("emulation.json", EMULATION)
+    return f'helm() {{ case $1 in install | template) set -- "$@" --values {values} ;; esac; command helm "$@"; }}\n{script}'
+
+
+def guide(t, tag):
+    return t.sh(emulated(t, blocks("helm.md", tag)))
+
+
+def upgrade(values):
+    return f"helm upgrade kedge {CHART} --reuse-values --timeout 20m --set {values}"
+
+
+def revision(t):
+    return max(entry["revision"] for entry in json.loads(t.sh("helm history kedge -o json")) if entry["status"] == "deployed")
+
+
+def certificates(t):
+    return {name: secret["data"] for name, secret in t.objects("secrets").items() if secret["type"] == "kubernetes.io/tls"}
+
+
+def start_writer_with_client_secret(t):
+    for name, value in certificates(t)["kedge-client"].items():
+        (t.directory / name).write_bytes(base64.b64decode(value))
+    t.start_writer([t.directory / name for name in ("ca.crt", "tls.crt", "tls.key")])
+
+
+def check_empty_members_refuse_to_bootstrap(t):
+    for i in range(3):
+        t.wait(f"the refusal of kedge-{i}", lambda i=i: "cannot fetch cluster info" in t.log(f"kedge-{i}"))
+
+
+def check_all_restarted(t, containers):
+    t.wait_for_rollout()
+    check_equal("the members that did not restart", dict(containers.items() & t.containers().items()), {})
+    t.check_cluster()
+
+
+def check_members_keep_running(t, containers):
+    """Thirty writes take longer than a member needs to stop, and than the preStop hook waits without a reason."""
+    t.writer.check_progress(30)
+    check_equal("the running members", t.containers(), containers)
+
+
+@contextlib.contextmanager
+def first_member_down(t):
+    """Keeps kedge-0 Pending, as the loss of its node does. Yields the containers of the others."""
+    volume = t.objects("persistentvolumeclaims")["data-kedge-0"]["spec"]["volumeName"]
+    t.cluster.set_reachable(volume, False)
+    try:
+        t.sh("kubectl delete pod kedge-0 --timeout=10m")
+        t.wait("a Pending kedge-0", lambda: "Unschedulable" in str(t.members().get("kedge-0")))
+        t.writer.check_progress()
+        check_equal("the running members", sorted(t.containers()), ["kedge-1", "kedge-2"])
+        yield t.containers()
+    finally:
+        t.cluster.set_reachable(volume, True)
+
+
+def check_drain_is_refused(t):
+    try:
+        output = t.refusal(f"kubectl drain worker --pod-selector={MEMBER_LABELS} --delete-emptydir-data --timeout=20s")
+        check("would violate the pod's disruption budget" in output, output)
+    finally:
+        t.sh("kubectl uncordon worker")
+
+
+def install(t):
+    container = {"name": "c", "image": "kedge", "securityContext": {"privileged": True}}
+    try:
+        t.cluster.post(f"{t.api}/pods?dryRun=All", {"metadata": {"name": "privileged"}, "spec": {"containers": [container]}})
+        check(False, "the namespace admitted a privileged pod")
+    except Refused as refused:
+        check("violates PodSecurity" in str(refused), refused)
+
+    check(f"https://{t.endpoint()}" in guide(t, "helm-install"), "the notes lack the endpoint")
+    start_writer_with_client_secret(t)
+    t.check_cluster()
+    check_equal("the greeting", t.ctl("get greeting").split(), ["greeting", "hello"])
+
+
+def ports_require_the_right_certificate(t):
+    curl, identity = "curl -fsS --cacert ca.crt", "--cert tls.crt --key tls.key"
+    t.sh(f"{curl} {identity} https://{t.endpoint()}/version")
+    t.refusal(f"{curl} https://{t.endpoint()}/version")
+    t.refusal(f"{curl} {identity} https://kedge-0.kedge-peers.{t.namespace}.svc:2380/members")
+    t.wait("the refusal", lambda: "rejected connection on peer endpoint" in t.log("kedge-0"))
+
+
+def upgrade_restarts_one_member_at_a_time(t):
+    containers = t.containers()
+    guide(t, "helm-upgrade")
+    check_all_restarted(t, containers)
+
+
+def upgrade_and_rollback_refuse_with_a_member_down(t):
+    running = revision(t)
+    with first_member_down(t) as containers:
+        for command in (upgrade("flags.quota-backend-bytes=4294967296"), "helm rollback kedge 1 --timeout 20m"):
+            check("kedge-check" in t.refusal(command), f"{command} failed for another reason")
+            check("would cost the quorum" in t.log("job/kedge-check"), t.log("job/kedge-check"))
+        check_members_keep_running(t, containers)
+        check(not any("deletionTimestamp" in pod["metadata"] for pod in t.members().values()), "a pod was deleted")
+    t.wait_for_rollout()
+    t.sh(f"helm rollback kedge {running} --wait --timeout 20m")
+    t.check_cluster()
+
+
+def drain_and_restart_wait_with_a_member_down(t):
+    restart, _, status = blocks("helm.md", "helm-restart").partition("\n")
+    with first_member_down(t) as containers:
+        check_drain_is_refused(t)
+        t.sh(restart)
+        t.wait("the deletion of kedge-2", lambda: "deletionTimestamp" in t.members()["kedge-2"]["metadata"])
+        check_members_keep_running(t, containers)
+    t.sh(status)
+    check_all_restarted(t, containers)
+
+
+def drain_evicts_one_member(t):
+    containers = t.containers()
+    check_drain_is_refused(t)
+    t.wait("the eviction", lambda: t.containers() != containers)
+    t.wait_for_rollout()
+    check_equal("the members that kept running", len(containers.items() & t.containers().items()), 2)
+    t.check_cluster()
+
+
+def a_lagging_member_holds_up_restarts(t):
+    """kedge-0 runs and responds to clients, but gets no entries."""
+    address, containers = t.members()["kedge-0"]["status"]["podIP"], t.containers()
+
+    def cut(verb):
+        t.cluster.node.run("\n".join(f"iptables {verb} FORWARD {side} {address} -p tcp -m multiport --ports 2380 -j DROP"
+                                     for side in ("-s", "-d")))
+
+    cut("-I")
+    try:
+        t.writer.check_progress(30)
+        check("kedge-check" in t.refusal(upgrade("flags.quota-backend-bytes=4294967296")), "the upgrade failed for another reason")
+        check("would cost the quorum" in t.log("job/kedge-check"), t.log("job/kedge-check"))
+        t.sh("kubectl delete pod kedge-2 --wait=false")
+        check_members_keep_running(t, containers)
+    finally:
+        cut("-D")
+    t.wait("the restart of kedge-2", lambda: t.containers().get("kedge-2") not in (None, containers["kedge-2"]))
+    t.wait_for_rollout()
+    t.check_cluster()
+
+
+def lost_volume(t):
+    old = t.voters()["kedge-2"]
+    guide(t, "helm-replace")
+    t.wait("a new voter", lambda: t.voters().get("kedge-2", old) != old)
+    t.wait_for_rollout()
+    t.check_cluster()
+
+
+def scale_up_and_down(t):
+    secrets, containers = certificates(t), t.containers()
+    guide(t, "helm-grow")
+    t.check_cluster(5)
+    check("joining the cluster as a learner" in t.log("kedge-4"), "kedge-4 was no learner")
+    check_equal("the restarts of kedge-4", t.members()["kedge-4"]["status"]["containerStatuses"][0]["restartCount"], 0)
+    check("cannot be lowered" in t.refusal(upgrade("replicas=3,stopped=true")), "a stopped cluster was scaled down")
+    guide(t, "helm-shrink")
+    t.check_cluster()
+    check(certificates(t) == secrets, "the certificates changed")
+    check_equal("the running members", t.containers(), containers)
+
+
+def unsafe_values_are_refused(t):
+    for values, reason in (("restore.id=x", "needs a stopped cluster"), ("tls.source=none", "peer URLs"),
+                           ("tls.source=certManager", "a new CA"), ("storage.size=9Gi", "resize"),
+                           ("fullnameOverride=other", "a new name")):
+        output = t.refusal(upgrade(values))
+        check(reason in output, f"{values}: {output}")
+
+
+def backup_and_restore(t):
+    with t.writer.paused():
+        guide(t, "helm-backup")
+        t.ctl("put /after-backup x")
+        guide(t, "helm-restore")
+    t.check_cluster()
+    check("/after-backup" not in t.stored_keys(), "nothing was restored")
+    check(json.loads(t.ctl("get greeting -w json"))["header"]["revision"] > 1_000_000_000, "the revision was not bumped")
+    check("data.before-first-" in t.sh("kubectl exec kedge-1 -- ls /var/lib/kedge"), "the old data is gone")
+    check("choose a new restore.id" in t.refusal(upgrade("restore.backup=other")), "a changed restore was ignored")
+
+
+def sync(t):
+    values = (f"{IMAGE},tls.source=existing,tls.existing.adminSecret=root,"
+              "tls.existing.memberSecret=member,tls.existing.memberCommonName=member")
+    (t.directory / "kustomization.yaml").write_text("resources: [rendered.yaml]\n")
+    # Like Argo CD, helm template has no access to the cluster.
+    script = f"KUBECONFIG=/dev/null helm template kedge {CHART} -n {t.namespace} --set {values} >rendered.yaml\nkustomize build"
+    argo.sync(t, list(yaml.safe_load_all(t.sh(emulated(t, script)))))
+
+
+def argo_sync_forms_a_cluster(t):
+    ca = Authority(t.directory)
+    for name in ("member", "root"):
+        certificate, key = ca.sign(name, f"DNS:*.kedge-peers.{t.namespace}.svc,DNS:kedge.{t.namespace}.svc")
+        t.sh(f"kubectl create secret generic {name} --from-file=ca.crt --from-file=tls.crt={certificate} --from-file=tls.key={key}")
+    sync(t)
+    t.start_writer([ca.certificate, *ca.pair("root")])
+    t.check_cluster()
+
+
+def second_argo_sync_changes_nothing(t):
+    containers = t.containers()
+    sync(t)
+    check_equal("the running members", t.containers(), containers)
+    t.check_cluster()
+
+
+def argo_cluster_bootstraps_only_once(t):
+    check("kedge-bootstrap" in t.objects("configmaps"), "a sync no longer leaves the permission to bootstrap")
+    t.sh(f"kubectl delete pvc --all --wait=false; kubectl delete pod -l {MEMBER_LABELS} --timeout=10m")
+    check_empty_members_refuse_to_bootstrap(t)
+
+
+def kustomize_forms_a_cluster(t):
+    guide(t, "helm-kustomize")
+    t.start_writer()
+    t.check_cluster()
+
+
+def plain_manifests_form_a_cluster(t):
+    path = t.directory / "deploy/kubernetes/statefulset.yaml"
+    manifest = yaml.safe_load(path.read_text())
+    pod = manifest["spec"]["template"]["spec"]
+    del pod["affinity"]
+    container = pod["containers"][0]
+    container["args"] += [f"--{flag}={value}" for flag, value in EMULATION["flags"].items()]
+    container["env"] += EMULATION["env"]
+    for name, fields in PROBES.items():
+        container[f"{name}Probe"] |= fields
+    path.write_text(json.dumps(manifest))
+    t.sh(blocks("kubernetes.md", "kubernetes").partition("kubectl exec kedge-0 -- kedgectl member replace")[0])
+    t.start_writer()
+    t.check_cluster()
+
+
+def plain_manifests_wait_with_a_member_down(t):
+    drain_and_restart_wait_with_a_member_down(t)
+
+
+def cron_job_takes_a_backup_that_restores(t):
+    t.sh("""kubectl patch cronjob kedge-backup -p '{"spec": {"schedule": "* * * * *"}}'""")
+    t.wait("a scheduled backup", lambda: t.sh("kubectl get cronjob kedge-backup -o jsonpath={.status.lastSuccessfulTime}"))
+    t.sh("""kubectl patch cronjob kedge-backup -p '{"spec": {"suspend": true}}'""")
+    t.wait("the end of the scheduled backups", lambda: not t.sh("kubectl get cronjob kedge-backup -o jsonpath={.status.active}"))
+    backup, restore = blocks("backup.md", "kubernetes"), blocks("restore.md", "kubernetes")
+    with t.writer.paused():
+        t.sh(backup)
+        t.ctl("put /after-backup x")
+        t.sh(restore)
+    t.check_cluster()
+    check("/after-backup" not in t.stored_keys(), "nothing was restored")
+
+
+GROUPS = {
+    "guide": [install, ports_require_the_right_certificate, upgrade_restarts_one_member_at_a_time,
+              upgrade_and_rollback_refuse_with_a_member_down, drain_and_restart_wait_with_a_member_down, drain_evicts_one_member,
+              a_lagging_member_holds_up_restarts, lost_volume, scale_up_and_down, unsafe_values_are_refused, backup_and_restore],
+    "argo": [argo_sync_forms_a_cluster, second_argo_sync_changes_nothing, argo_cluster_bootstraps_only_once],
+    "plain": [plain_manifests_form_a_cluster, plain_manifests_wait_with_a_member_down, cron_job_takes_a_backup_that_restores],
+    "kustomize": [kustomize_forms_a_cluster],
+}
+
+
+def prepare(cluster):
+    cluster.node.load_image("kedge.tar")
+    cluster.node.run("ctr -n k8s.io images tag registry.example.org/kedge:test "
+                     "registry.example.com/kedge:latest docker.io/library/kedge:latest")
+    cluster.add_volumes(30, "8Gi", "ReadWriteOnce")
+    cluster.add_volumes(2, "50Gi", "ReadWriteMany")
+
+
+def main():
+    known = [scenario.__name__ for group in GROUPS.values() for scenario in group]
+    names = set(sys.argv[1:] or known)
+    if not names <= set(known):
+        sys.exit(f"unknown scenario {min(names - set(known))}; choose from:\n" + "\n".join(known))
+    if not HELM or not all((node.BUILT / name).exists() for name in ("disk", "kedge.tar")):
+        tally.skip_all("needs ./bootstrap helm and tests/packaging/node/build machine images")
+    node.isolate()
+    with contextlib.closing(WorkerCluster()) as cluster:
+        cluster.start()
+        prepare(cluster)
+        for namespace, group in GROUPS.items():
+            if any(scenario.__name__ in names for scenario in group):
+                with contextlib.closing(Tenant(cluster, namespace)) as t:
+                    tally.in_turn([group[0], *(scenario for scenario in group[1:] if scenario.__name__ in names)], t, state=t.state)
+    tally.end()
+
+
+if __name__ == "__main__":
+    main()
