@@ -12,6 +12,7 @@
 #if defined(__SANITIZE_ADDRESS__) || CLANG_HAS(address_sanitizer)
 #define ADDRESS_SANITIZER 1
 #include <sanitizer/asan_interface.h>
+#include <sanitizer/lsan_interface.h>
 #else
 #define ADDRESS_SANITIZER 0
 #define ASAN_POISON_MEMORY_REGION(p, n) ((void)(p), (void)(n))

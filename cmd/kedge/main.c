@@ -3,6 +3,7 @@
 #include "base/cli/env_sanitize.h"
 #include "base/log.h"
 #include "base/os/standard_fds.h"
+#include "base/sanitizer.h"
 #include "base/violation.h"
 #include "server/check/check.h"
 #include "server/config/config.h"
@@ -36,6 +37,9 @@ static void end_by_signals(void)
 static __attribute__((noreturn)) void end(int stop_signal)
 {
     log_finish();
+#if ADDRESS_SANITIZER
+    __lsan_do_leak_check(); /* both ways to exit bypass the automatic check */
+#endif
     if (stop_signal != 0 && getpid() != 1) {
         signal(stop_signal, SIG_DFL);
         raise(stop_signal);
