@@ -6,7 +6,7 @@ import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
-from harness.member import Member
+from harness.member import Member, close
 from harness.programs import kedgectl
 from harness.tally import wait_for
 
@@ -16,10 +16,11 @@ ALREADY_DONE = {"add": "Peer URLs already exists", "remove": "member not found"}
 
 
 class Cluster:
-    def __init__(self, size=3, *flags, program=None, scheme="http", identity=()):
-        """identity: the flags with which a tool calls it over TLS (certificates.client_flags)."""
+    def __init__(self, size=3, *flags, program=None, scheme="http", identity=(), members=None):
+        """identity: the flags with which a tool calls it over TLS (certificates.client_flags). members: instead of new ones."""
+        size = len(members) if members else size
         self.flags, self.program, self.made, self.scheme, self.identity = flags, program, size, scheme, identity
-        self.members = [Member(*flags, program=program, name=f"m{i + 1}", scheme=scheme) for i in range(size)]
+        self.members = members or [Member(*flags, program=program, name=f"m{i + 1}", scheme=scheme) for i in range(size)]
         initial = self.initial()
         for member in self.members:
             member.initial = initial
@@ -33,12 +34,18 @@ class Cluster:
     def initial(self, *more):
         return ",".join(f"{m.name}={m.peer_url}" for m in [*self.members, *more])
 
-    def start(self, wait=60):
-        for member in self.members:
+    def start(self, *members, wait=60):
+        """Starts these members, or all."""
+        for member in members or self.members:
             member.begin()
-        for member in self.members:
+        for member in members or self.members:
             member.wait_ready(wait)
         return self
+
+    def kill(self, *members):
+        for member in members or self.members:
+            if member.running():
+                member.kill()
 
     def joining(self):
         """A member to be added: started by the caller once the cluster knows it."""
@@ -126,8 +133,7 @@ class Cluster:
             time.sleep(0.1)
 
     def close(self):
-        for member in self.members:
-            member.close()
+        close(*self.members)
 
 
 def credentials(identity):

@@ -4,11 +4,12 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 import urllib.request
 
-from harness import programs, tally
+from harness import processes, programs, scope
 from harness.log import Log
 from harness.ports import free_port
 
@@ -21,7 +22,7 @@ class Member:
         the log beside it. ports: for clients and for peers."""
         self.name, self.scheme = name, scheme
         self.program = program or programs.KEDGE
-        self.folder = None if data else tempfile.mkdtemp(prefix="kedge-e2e.")
+        self.folder = None if data else tempfile.mkdtemp(prefix=f"kedge-{name}.")
         self.data = data or os.path.join(self.folder, "data")
         self.port, self.peer_port = ports or (free_port(), free_port())
         self.endpoint = f"127.0.0.1:{self.port}"
@@ -36,6 +37,8 @@ class Member:
         self.under = []  # a command that starts it: prlimit, nice
         self.process = None
         self.log = open(f"{data}.log" if data else os.path.join(self.folder, "log"), "ab+")
+        if scope.active:
+            scope.active[-1].callback(self.close)
 
     def __enter__(self):
         return self
@@ -50,12 +53,14 @@ class Member:
     def begin(self, client_scheme=None):
         """Starts the process and doesn't wait."""
         client, peer = f"{client_scheme or self.scheme}://{self.endpoint}", self.peer_url
-        self.process = subprocess.Popen(
-            [*self.under, self.program, f"--name={self.name}", f"--data-dir={self.data}", f"--listen-client-urls={client}",
-             f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
-             f"--initial-cluster={self.initial}", f"--initial-cluster-state={self.state}", *self.flags],
-            stdout=self.log, stderr=self.log,
-            env=programs.environment(**self.environment))
+        self.launch(f"--name={self.name}", f"--data-dir={self.data}", f"--listen-client-urls={client}",
+                    f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
+                    f"--initial-cluster={self.initial}", f"--initial-cluster-state={self.state}", *self.flags)
+
+    def launch(self, *arguments, **how):
+        """Starts the process with only these arguments. how: as Popen's."""
+        self.process = processes.Server([*self.under, self.program, *arguments], self.log,
+                                        **{"env": programs.environment(**self.environment)} | how)
 
     def config_flag(self):
         """For `kedgeutl restore` and `recover`: writes the member's name, directory and URLs to a configuration file."""
@@ -128,19 +133,28 @@ class Member:
             return b"\n".join(f.read().splitlines()[-lines:]).decode(errors="replace")
 
     def close(self):
-        if self.running():
-            self.kill()
-        self.log.close()
-        if self.folder:
-            shutil.rmtree(self.folder, ignore_errors=True)
+        close(self)
 
 
-def on_one_member(tests, prepare=lambda member: None, folders=False):
-    """Scenarios that share a member; prepare writes to it before. folders: each gets an empty folder too. Ends the test."""
-    with Member() as member:
-        prepare(member.start())
-        for test in tests:
-            with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-                if not tally.scenario(test, member, *([folder] if folders else []), state=member.output) and not member.running():
-                    member.start()
-    tally.end()
+def close(*members):
+    """Stops the members for good. Under pytest, their files stay until the test has passed."""
+    running = [member for member in members if member.running()]
+    for member in running:
+        # LeakSanitizer runs only in a clean shutdown.
+        member.process.send_signal(signal.SIGTERM if member.program == programs.KEDGE and programs.has_sanitizer() else signal.SIGKILL)
+        member.process.send_signal(signal.SIGCONT)
+    for member in running:
+        try:
+            member.process.wait(60)
+        except subprocess.TimeoutExpired:
+            processes.problems.append(f"{member.process} did not stop within a minute")
+            member.kill()
+    for member in (member for member in members if not member.log.closed):
+        member.log.close()
+        if member.folder and not scope.active:
+            if member.process:
+                member.process.verify()
+            if processes.problems or isinstance(sys.exc_info()[1], Exception):
+                print(f"the log and the data of {member.name} are kept in {member.folder}", file=sys.stderr)
+            else:
+                shutil.rmtree(member.folder, ignore_errors=True)

@@ -7,7 +7,7 @@ _locks = {}
 
 
 def reserve(port, reuse=False):
-    """Whether the port is free. If so, no other test takes it until this process exits. reuse: closed connections may linger."""
+    """Whether the port is free. If so, no other test takes it until this one ends. reuse: closed connections may linger."""
     try:
         if port not in _locks:
             with socket.socket(socket.AF_UNIX) as lock:
@@ -27,3 +27,12 @@ def free_port():
     while (port := random.SystemRandom().randrange(20000, 32000)) in _locks or not reserve(port):
         pass
     return port
+
+
+def reserved():
+    return set(_locks)
+
+
+def release(ports):
+    for port in ports:
+        _locks.pop(port).close()

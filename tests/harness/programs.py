@@ -1,6 +1,7 @@
 """The programs of the build that is tested, the official ones where they have been built, and how tests run them."""
 
 import collections
+import functools
 import os
 import subprocess
 import time
@@ -8,7 +9,7 @@ import time
 from harness import tally
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BIN = os.path.abspath(os.environ.get("KEDGE_BIN", "build"))
+BIN = os.path.abspath(os.environ.get("KEDGE_BIN", os.path.join(ROOT, "build")))
 KEDGE, KEDGECTL, KEDGEUTL = (os.path.join(BIN, name) for name in ("kedge", "kedgectl", "kedgeutl"))
 OFFICIAL = os.path.join(ROOT, "build/interop/bin")
 ETCD, ETCDCTL, ETCDUTL = (os.environ.get(name.upper(), os.path.join(OFFICIAL, name)) for name in ("etcd", "etcdctl", "etcdutl"))
@@ -17,7 +18,10 @@ Result = collections.namedtuple("Result", "status out errors")
 
 
 def is_there(program):
-    return os.access(program, os.X_OK)
+    """If not, the test is reported as skipped, so that it cannot silently drop a comparison."""
+    if not (found := os.access(program, os.X_OK)):
+        tally.skip(f"{os.path.basename(program)} is not built")
+    return found
 
 
 def environment(**more):
@@ -91,16 +95,16 @@ def has_failpoints(program=KEDGE):
     return _contains(program, b"failpoint panic")
 
 
-def skip_without_failpoints():
-    if not has_failpoints():
-        raise tally.Skipped("a build without failpoints")
-
-
 def has_sanitizer(program=KEDGE):
     """Its runtime and a library that is preloaded exclude each other; times and memory of such a build say nothing."""
     return _contains(program, b"__asan_init", b"__tsan_init")
 
 
+def has_thread_sanitizer():
+    return _contains(KEDGE, b"__tsan_init")
+
+
+@functools.cache
 def _contains(program, *texts):
     with open(program, "rb") as f:
         content = f.read()

@@ -2,9 +2,10 @@
 
 import contextlib
 
+from debian_root import run
+
 from harness import control_plane, programs, tally
 from harness.cluster import Cluster
-from debian_root import run
 from harness.tally import check, check_equal, wait_for
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
@@ -25,7 +26,7 @@ def check_cluster(wrapper, directory, *, apiserver=True):
     with Cluster(3, program=f"{directory}/kedge") as cluster, contextlib.ExitStack() as stack:
         for member in cluster.members:
             member.under = wrapper
-        first, *others = cluster.start(120).members
+        first, *others = cluster.start(wait=120).members
         check_equal("members", ctl(first, "member", "list").count(", started, "), 3)
         check_equal("put", ctl(first, "put", "a", "installed"), "OK\n")
         keys, plane = ["a"], None

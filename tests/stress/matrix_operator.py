@@ -6,6 +6,7 @@ import shlex
 import time
 
 from harness import programs
+from harness.tally import check, until
 from stress.matrix_site import (
     EARLY,
     ELECTION_S,
@@ -21,7 +22,6 @@ from stress.matrix_site import (
     stored_value,
     value,
 )
-from harness.tally import check, until
 
 CONFLICT = re.compile(r"(another|different|other|two) histor|restored from different data", re.IGNORECASE)
 DIFFERENCE = re.compile(r"data differs|data of .* differs")

@@ -3,6 +3,7 @@
 import collections
 
 from harness import programs
+from harness.tally import check, until
 from stress.matrix_cells import ROTTING
 from stress.matrix_operator import Operator
 from stress.matrix_site import (
@@ -24,7 +25,6 @@ from stress.matrix_site import (
     value,
     wrong_value,
 )
-from harness.tally import check, until
 
 # The acknowledged writes, those that a member serves, and those that are served or in a file, before any operator acts.
 Outcome = collections.namedtuple("Outcome", "acknowledged served kept")

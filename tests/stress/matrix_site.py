@@ -15,15 +15,15 @@ import tempfile
 import time
 import urllib.request
 
+import grpc
+from e2e.repair.self_repair_test import attempt
+from etcd3.etcdrpc import rpc_pb2 as pb
+
 from harness import programs
 from harness.cluster import Cluster, Stubs
-from etcd3.etcdrpc import rpc_pb2 as pb
-from stress.matrix_cells import ROTTING
 from harness.programs import kedgectl, said
-from e2e.repair.self_repair_test import attempt
 from harness.tally import check, wait_for
-
-import grpc
+from stress.matrix_cells import ROTTING
 
 ELECTION_S = 0.4
 FLAGS = ["--heartbeat-interval=40", "--election-timeout=400", "--snapshot-count=30", "--snapshot-catchup-entries=10"]

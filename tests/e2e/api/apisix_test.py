@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it needs nginx and lua-resty-etcd, and takes minutes.
 """APISIX's client library (lua-resty-etcd in nginx) with three members that know users, and with three of etcd's where that is built:
 it follows a configuration over as many events as an hour has seconds, while each member dies and comes back.

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Reads of records that are not in the page cache: the core thread does not wait for the disk on each."""
 
 import http.client

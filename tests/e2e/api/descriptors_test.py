@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Connections that say nothing, as many as there are descriptors, at any port: those of the other ports are served, the
 member's own files find room, and the log tells who waits. The limit is the hard one: systemd's soft one is too low for a
 cluster's clients."""

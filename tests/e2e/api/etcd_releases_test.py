@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove with the thread sanitizer: other tests run the same threads.
 """Behavior that etcd 3.7.5 has and that etcd 3.8 and Kubernetes 1.38 rely on. Where etcd is built, it runs the same checks."""
 
@@ -10,13 +9,14 @@ import struct
 import urllib.error
 import urllib.request
 
-from harness import programs, tally
-from harness.cluster import Cluster, Stubs
 from etcd3.etcdrpc import rpc_pb2 as pb
+
+from harness import programs, tally
+from harness.clients.protobuf_wire import field
+from harness.cluster import Cluster, Stubs
 from harness.log import Log
 from harness.member import Member
 from harness.programs import said
-from harness.clients.protobuf_wire import field
 from harness.tally import check, check_equal, wait_for
 
 FLAGS = ["--snapshot-count=5", "--snapshot-catchup-entries=7", "--heartbeat-interval=50", "--election-timeout=600",

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Flow control: what a service refuses while its request is still coming in, or before it is read, gives the connection's
 window back; a stalled reader of a big answer hurts nobody else."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Watches and keepalives through the JSON gateway, as Patroni, APISIX and Python's etcd3gw hold them: one POST whose answer goes on.
 Where there is an official etcd (build/interop/bin/etcd) each line must be the one that it writes."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The same requests to the JSON gateway of kedge and of the real etcd (build/interop/bin/etcd): every answer must be equal
 but for ids, sizes and log indexes. Skipped where there is no etcd."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it waits three minutes for the kernel's TCP keepalive.
 """Connections whose other side is gone without a word, and quiet ones whose other side is there. The machines are network
 namespaces of this test's own, which need root. Passes on an etcd too, given its path."""

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Plain HTTP on the client, metrics and peer port: pages, methods, CORS, hosts, the gateway's errors, limits and timeouts.
 What is expected is what etcd 3.7.1 answers."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The renewals of one keepalive stream run concurrently, up to a limit, and get their responses in order."""
 
 import contextlib
@@ -7,15 +6,15 @@ import queue
 import signal
 import urllib.request
 
-from harness import programs, tally
-from harness.cluster import Cluster, Stubs
+import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
+
+from harness import programs, tally
 from harness.clients.gateway import b64, post, token_of
-from harness.grpc_proxy import Proxy
 from harness.clients.metrics_page import Page
 from harness.clients.websocket import Websocket
-
-import grpc
+from harness.cluster import Cluster, Stubs
+from harness.grpc_proxy import Proxy
 
 WINDOW = 1024
 SMALL, LARGE, MISSING, FORBIDDEN = 1, 2, 3, 4

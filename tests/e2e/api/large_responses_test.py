@@ -1,19 +1,18 @@
-#!/usr/bin/python3
 """Small requests with large responses are streamed, over gRPC and the JSON gateway, and take little memory."""
 
 import base64
 import socket
 
-from harness.clients import costly_requests as costly
-from harness import tally
-from harness.cluster import Stubs
+import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
+
+from harness import tally
+from harness.clients import costly_requests as costly
 from harness.clients.gateway import b64, post
+from harness.cluster import Stubs
 from harness.member import on_one_member
 from harness.programs import KEDGE, has_sanitizer
 from harness.tally import check, check_equal
-
-import grpc
 
 PATIENCE_S = 120
 VALUES = [bytes([i]) * (300_000 + i) for i in range(3)]

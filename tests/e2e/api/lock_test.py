@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl lock and elect: who holds it, signals, exit statuses, a holder that dies, a server that comes back; and a server
 that is stopped while calls wait. Where the official etcdctl has been built it must say the same."""
 
@@ -11,11 +10,12 @@ import time
 import urllib.error
 import urllib.request
 
-from harness import tally
+import pytest
 from harness.clients.gateway import b64, post
-from harness.member import on_one_member
 from harness.programs import ETCDCTL, KEDGECTL, begin, ended, is_there
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.exposed
 
 
 def start(member, *args, program=KEDGECTL):
@@ -175,6 +175,3 @@ def test_the_server_stops_while_calls_wait(member):
     member.start()
     waiter.send_signal(signal.SIGINT)
     waiter.communicate(timeout=30)
-
-
-on_one_member(tally.scenarios(globals()))

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Answers and events of a million rows: whatever a server sends, its own client and its gateway can read."""
 # Only in make prove: it takes half a minute of CPU.
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it needs Patroni and PostgreSQL, and takes minutes.
 """Patroni keeps two PostgreSQL servers with three members as its store, and does the same with three of etcd's where that is built: one
 leads while it renews its lease, also over the death of the members' leader; when it dies the other one leads. Left running, it accepts writes

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The Python client etcd3 does put, get, range, delete, a nested transaction, watches, leases, locks' transactions,
 compaction and status."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Costly requests get the right response within bounded memory, and senders that stall lose their memory to others.
 tests/bench/limits sends every shape at full scale."""
 
@@ -9,16 +8,16 @@ import socket
 import urllib.error
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.clients import costly_requests as costly
-from harness import tally
-from harness.cluster import Stubs
+import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
+
+from harness import tally
+from harness.clients import costly_requests as costly
 from harness.clients.gateway import b64, post
+from harness.cluster import Stubs
 from harness.member import on_one_member
 from harness.programs import KEDGE, has_sanitizer
 from harness.tally import check, check_equal
-
-import grpc
 
 PATIENCE_S = 120
 LARGE_SHARE_BYTES = 96 << 20

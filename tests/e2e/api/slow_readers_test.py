@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Large watch responses and streamed lists reach every client that reads, and stopped readers cost the member little.
 tests/unit/kv/watch/watch_evict_test.c has the memory limits and their timing."""
 
@@ -7,16 +6,16 @@ import json
 import types
 import urllib.request
 
+import grpc
+
 from harness import tally
-from harness.cluster import Stubs, pb
 from harness.clients.gateway import b64
+from harness.clients.websocket import Websocket
+from harness.cluster import Stubs, pb
 from harness.grpc_proxy import Proxy
 from harness.member import on_one_member
 from harness.programs import KEDGE, has_sanitizer
 from harness.tally import check, check_equal
-from harness.clients.websocket import Websocket
-
-import grpc
 
 PATIENCE_S = 120
 KEYS, VALUE = 5000, b"v" * 3000

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The largest requests are served in slices, so that no event loop iteration does much work. Snapshots take next to no memory.
 
 A slice is a fixed amount of work, so each request needs a minimum number of iterations on any machine. The server counts them."""

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """--watch-progress with real members. tests/unit/kv/watch/watch_prompt_test.c has the rules and their timing."""
 
 import queue

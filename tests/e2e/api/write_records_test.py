@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """For random sequences of requests, the keys that changed in the store are exactly those in the audit log, in `history`
 and in the write counts of `top`, with the right author, and no quota is exceeded. A watch on all keys is the truth.
 
@@ -14,15 +13,15 @@ import shutil
 import signal
 import urllib.request
 
-from harness import tally
-from harness.cluster import Cluster, Stubs
+import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
-from harness.programs import said
-from harness.clients.protobuf_wire import field
-from harness.tally import check, check_equal, wait_for
 
-import grpc
+from harness import tally
+from harness.clients.protobuf_wire import field
+from harness.cluster import Cluster, Stubs
+from harness.programs import said
+from harness.tally import check, check_equal, wait_for
 
 TIMEOUT = 60
 QUIET = "/registry/leases/"

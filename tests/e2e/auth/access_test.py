@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove with the thread sanitizer: it checks permissions, not threads.
 """Calls every entry point as every kind of caller. The lists of entry points come from the product (entry_points.py). The
 expected results are the tables below, so a new method or route fails this test until it has a row here too."""

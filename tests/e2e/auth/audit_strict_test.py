@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """--audit-strict: whatever was answered stands in the audit log, also when its disk is full, its folder is gone or the process
 is killed. And --audit-log-max, which bounds what the log takes."""
 

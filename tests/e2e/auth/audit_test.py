@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """--audit-log: who did what, as whole lines of JSON, without a value in any of them, and never in the way."""
 
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Users in a cluster: what one member has decided holds at the others from that moment on. And users whom the common
 name of a certificate tells."""
 

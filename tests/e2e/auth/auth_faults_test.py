@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What etcd once let somebody do who may not, or told somebody who may not know (tests/data/etcd/regressions.tsv)."""
 
 import base64

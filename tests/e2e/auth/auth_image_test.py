@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Three members with authentication on decide alike, also who got users and permissions with an image, and pass on what only
 the leader can do."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Users, roles and permissions: what is allowed and what is refused, with which words. Each command line is said to an
 official etcd too, where it has been built, and must be answered alike."""
 

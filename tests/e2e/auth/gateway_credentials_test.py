@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Who a client of the JSON gateway is, if it has a certificate with a common name, or a cookie."""
 
 import http.client
@@ -9,10 +8,10 @@ import tempfile
 from harness import tally
 from harness.certificates import Authority, server_flags
 from harness.clients.gateway import b64, post
+from harness.clients.websocket import Websocket
 from harness.member import Member
 from harness.programs import said
 from harness.tally import check, check_equal
-from harness.clients.websocket import Websocket
 
 USERS = ("user add root:r", "user grant-role root root", "user add guest:g", "auth enable")
 

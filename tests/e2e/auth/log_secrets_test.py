@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """No password, password hash or token reaches a log, even at debug level and when every request counts as slow."""
 
 import base64
@@ -10,10 +9,10 @@ import urllib.request
 
 from harness import programs, tally
 from harness.clients.gateway import b64
+from harness.clients.websocket import Websocket
 from harness.member import Member
 from harness.ports import free_port
 from harness.tally import check, wait_for
-from harness.clients.websocket import Websocket
 
 PASSWORD = "hunter-two"
 HASH = "$2a$04$" + "h" * 53

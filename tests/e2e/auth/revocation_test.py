@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A password change or a user's deletion ends that user's tokens, streams and waiting calls, and nobody else's."""
 
 import base64
@@ -10,15 +9,15 @@ import os
 import signal
 import tempfile
 
-from harness import programs, tally
-from harness.cluster import Cluster, Stubs
+import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
+
+from harness import programs, tally
 from harness.clients.gateway import b64
+from harness.clients.websocket import Websocket
+from harness.cluster import Cluster, Stubs
 from harness.member import Member
 from harness.tally import check, check_equal, wait_for
-from harness.clients.websocket import Websocket
-
-import grpc
 
 SECRET = b"a secret of the members"
 OLD_JWT = (400, "etcdserver: revision of auth store is old")

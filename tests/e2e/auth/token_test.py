@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Signed tokens (--auth-token=jwt): one that a member has made is good at a member of the official etcd with the same keys,
 and the other way round."""
 

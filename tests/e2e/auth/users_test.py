@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl as somebody who has to say who he is: passwords that are asked for, and tokens that the server has forgotten; at a
 member of kedge and, where it has been built, of the official etcd. Etcdctl tells what is right."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Backups for a public key: the server encrypts them, every tool reads them with the identity, and so does the official age."""
 
 import json

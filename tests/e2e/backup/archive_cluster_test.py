@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The log archived while leaders die and the target is away; and a new cluster out of the folder alone."""
 
 import os

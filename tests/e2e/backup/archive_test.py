@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The log between backups: any revision and any second comes back from the folder alone, as the live member had it."""
 
 import datetime

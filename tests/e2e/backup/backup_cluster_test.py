@@ -1,11 +1,9 @@
-#!/usr/bin/python3
 """Backups by three members: a follower takes them, one a slot, whoever dies."""
 
 import os
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from harness.subjects import backup
 from harness.subjects.backup import backups, check_file, expect, wait
 from harness.cluster import Cluster, kedgectl

@@ -1,15 +1,14 @@
-#!/usr/bin/python3
 """Backup directories that are not shared or that go away, and the metrics that alerts use."""
 
 import os
 import time
 
 from harness import tally
+from harness.clients.metrics_page import metric
+from harness.member import Member
+from harness.programs import kedgectl
 from harness.subjects.archive import restored
 from harness.subjects.lineages import ARCHIVE, archived, put, run_scenarios, start_archiving
-from harness.member import Member
-from harness.clients.metrics_page import metric
-from harness.programs import kedgectl
 from harness.tally import check_equal, wait_for
 
 

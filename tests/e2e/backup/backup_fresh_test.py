@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A backup has everything that was committed when it was ordered. A follower that is behind catches up or declines."""
 # Only in make prove with sanitizers: it verifies a backup of 70 MB every second, which is slow in those builds.
 
@@ -7,12 +6,13 @@ import os
 import signal
 import subprocess
 
-from harness import filler, tally
-from harness.subjects.backup import backups
-from harness.cluster import Stubs
 from etcd3.etcdrpc import rpc_pb2 as pb
-from harness.subjects.lineages import back_up, check_fails, put, run_scenarios
+
+from harness import filler, tally
+from harness.cluster import Stubs
 from harness.programs import kedgectl, said
+from harness.subjects.backup import backups
+from harness.subjects.lineages import back_up, check_fails, put, run_scenarios
 from harness.tally import check, check_equal, wait_for
 
 SCHEDULE = ("--backup-schedule=1s", "--backup-keep=all")

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Missing and corrupt WAL segments: a restore refuses, verification fails, and the server closes the gap."""
 
 import json
@@ -7,6 +6,8 @@ import re
 import shutil
 
 from harness import tally
+from harness.clients.metrics_page import metric
+from harness.programs import kedgectl, kedgeutl, said
 from harness.subjects.archive import PUBLIC, with_key
 from harness.subjects.lineages import (
     ARCHIVE,
@@ -17,8 +18,6 @@ from harness.subjects.lineages import (
     run_scenarios,
     start_archiving,
 )
-from harness.clients.metrics_page import metric
-from harness.programs import kedgectl, kedgeutl, said
 from harness.tally import check, check_equal, wait_for
 
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """SIGKILL during scheduled backups: nothing half-made under a final name, and the next one works."""
 
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl backup now on members of a cluster: each writes into its own folder, never two at a time, whoever leads."""
 
 import json

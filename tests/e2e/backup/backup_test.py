@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Backups by one member: on a schedule and when asked, verified, pruned; a missing or full target is told and harms nobody."""
 
 import datetime

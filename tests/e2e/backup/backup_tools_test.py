@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgeutl backup list, verify and prune on a dead cluster's directory; unreadable manifests; a backup with a wrong time."""
 
 import json
@@ -7,9 +6,9 @@ import shutil
 import time
 
 from harness import programs, tally
-from harness.subjects.lineages import back_up, check_fails, corrupt, put, run_scenarios
 from harness.clients.metrics_page import metric
 from harness.programs import kedgectl, kedgeutl, said
+from harness.subjects.lineages import back_up, check_fails, corrupt, put, run_scenarios
 from harness.tally import check, check_equal, wait_for
 
 BAD_ARGUMENTS, BAD_FORMAT = 128, 4

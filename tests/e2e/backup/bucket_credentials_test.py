@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Keys for a bucket from each of their sources, and tokens that change on disk while a backup is being uploaded. Each service is
 the test's own, on loopback, and named in each program's environment."""
 

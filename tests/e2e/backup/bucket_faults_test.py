@@ -1,8 +1,7 @@
-#!/usr/bin/python3
 """S3 servers that misbehave in ways that look like success. The result is correct or an error, and nothing is lost."""
 
-from harness.fakes import buckets
 from harness import tally
+from harness.fakes import buckets
 from harness.member import Member
 from harness.programs import kedgectl, kedgeutl, said
 from harness.tally import check, check_equal

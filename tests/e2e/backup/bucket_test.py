@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Backups in a bucket: whole, found, pruned, restored; each error of a store gives a good backup, or none and its cause."""
 
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A backups' target that hangs: the member serves on, says so, ends when it is told to; and the backup goes on when the target
 does. HANG_S: how long it hangs; after 30 s the backup is given up."""
 
@@ -8,7 +7,6 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from harness import tally
 from harness.member import Member
 from harness.clients.metrics_page import metric

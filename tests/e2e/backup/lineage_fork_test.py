@@ -1,10 +1,11 @@
-#!/usr/bin/python3
 """Histories that fork without a restore: --force-new-cluster, a lost volume, and a data directory that was rolled back."""
 
 import os
 import shutil
 
 from harness import tally
+from harness.clients.metrics_page import metric
+from harness.programs import kedgectl
 from harness.subjects.lineages import (
     ARCHIVE,
     archived,
@@ -14,8 +15,6 @@ from harness.subjects.lineages import (
     run_scenarios,
     start_archiving,
 )
-from harness.clients.metrics_page import metric
-from harness.programs import kedgectl
 from harness.tally import check, check_equal, wait_for
 
 

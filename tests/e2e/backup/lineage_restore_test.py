@@ -1,9 +1,9 @@
-#!/usr/bin/python3
 """A cluster is restored and keeps its backup directory. Later restores never mix the two histories."""
 
 import time
 
 from harness import tally
+from harness.programs import said
 from harness.subjects.archive import revision_of
 from harness.subjects.lineages import (
     ARCHIVE,
@@ -14,7 +14,6 @@ from harness.subjects.lineages import (
     run_scenarios,
     start_archiving,
 )
-from harness.programs import said
 from harness.tally import check, check_equal, wait_for
 
 BILLION = 1000000000

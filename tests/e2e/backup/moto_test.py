@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it needs moto, a large download.
 """Credentials as AWS' own services give them, by moto on loopback: keys for a token of the platform (STS), and a machine's role (metadata
 service). `tests/prove object-storage` installs it."""

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Backups, the WAL archive and `snapshot save` on an rclone mount, which has no hard links and streams its writes."""
 # Only in make prove: it needs rclone and FUSE
 
@@ -8,9 +7,9 @@ import shutil
 from pathlib import Path
 
 from harness import programs, tally
+from harness.programs import ctl, said
 from harness.subjects.archive import restored
 from harness.subjects.lineages import ARCHIVE, archived, back_up, put, run_scenarios, start_archiving
-from harness.programs import ctl, said
 from harness.tally import check, check_equal, wait_for
 
 

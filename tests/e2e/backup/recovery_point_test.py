@@ -1,15 +1,14 @@
-#!/usr/bin/python3
 """The recovery point through leader changes, clean stops and heavy load, and the times of writes after downtime."""
 
 import os
 import signal
 
 from harness import tally
-from harness.subjects.archive import next_second, revision_of
-from harness.cluster import Stubs
-from harness.subjects.lineages import put, run_scenarios, start_archiving
 from harness.clients.metrics_page import metric
+from harness.cluster import Stubs
 from harness.programs import kedgectl, said
+from harness.subjects.archive import next_second, revision_of
+from harness.subjects.lineages import put, run_scenarios, start_archiving
 from harness.tally import check, check_equal, until, wait_for
 
 RARELY = "--backup-log=1h"  # so that no timer can do what a scenario expects of an event

@@ -1,13 +1,12 @@
-#!/usr/bin/python3
 """Backups and WAL archives of the released commits restore to the hashes that their own kedgeutl gave (tests/data/released)."""
 
 import os
 import shutil
 
 from harness import programs, tally
+from harness.programs import kedgeutl
 from harness.subjects.archive import restored, with_key
 from harness.subjects.lineages import check_fails, run_scenarios
-from harness.programs import kedgeutl
 from harness.tally import check_equal
 
 # What the running member reported in 0d589e3-two-histories.

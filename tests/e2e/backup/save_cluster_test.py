@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl snapshot save with the endpoints of a whole cluster: it is taken from a follower, whoever is away."""
 
 import json

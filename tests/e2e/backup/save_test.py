@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl snapshot save in the face of everything that ends it: signals, SIGKILL of the tool and of the server, full disks,
 readers that go away. Nothing half-made ever has the final name, and doing it again works. Standard output and terminals."""
 

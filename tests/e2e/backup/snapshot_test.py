@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Backups of one member: kedgectl snapshot save beside writes, what it makes of streams that are cut or damaged, clients
 that take nothing, a server that stops; kedgeutl snapshot status of whole and damaged files."""
 

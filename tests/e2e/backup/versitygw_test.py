@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Backups in a store of objects that others have made: versitygw, on loopback. It checks signatures and hashes by its own code, and
 has versions and locks. `tests/prove object-storage` builds it, and runs this with more data (BUCKET_MB)."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: the search takes half a minute.
 """kedgectl check kubernetes --find-max behind a narrow link: it finds a size that fits, and confirms it with a longer run."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove with the thread sanitizer: it tests the client.
 """kedgectl check kubernetes: the load arrives, every watcher sees it, and the rest of the store is left alone.
 The verdict depends on latency, so these tests accept either."""

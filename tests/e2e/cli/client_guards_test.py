@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Where the tools send calls and credentials, and what they print: learners, URLs without TLS, secrets in URLs, a server's text."""
 
 import contextlib
@@ -9,6 +8,8 @@ import socket
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
+import grpc
+
 from harness import tally
 from harness.certificates import Authority
 from harness.cluster import Cluster, Stubs, pb
@@ -17,8 +18,6 @@ from harness.member import Member
 from harness.ports import free_port
 from harness.programs import KEDGE, kedgectl, kedgeutl, said
 from harness.tally import check, check_equal, wait_for
-
-import grpc
 
 
 class Refusing(grpc.GenericRpcHandler):

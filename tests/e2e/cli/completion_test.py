@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Completion as a user at a terminal gets it: bash, and zsh and fish where they are installed, each with the script that kedgectl
 prints; and kedgectl's answers to shells beside those of the official etcdctl, where that has been built."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Why kedgectl can't connect: what waiting doesn't change is said at once; all else is waited for as etcdctl does it, since a
 server may be just starting, and is said when the time is over. Strangers are sockets of this test."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """No command waits forever for a server that is absent, frozen before the call, or frozen during it. A command is not cut off
 while its server is alive. Every scenario waits for timeouts, so all of them run at the same time."""
 

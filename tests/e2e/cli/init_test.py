@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgeutl init: its files, its refusals, renewal and --add. openssl, age and the official etcd judge what it writes.
 docs/guides/production.md runs a cluster of three from its files."""
 

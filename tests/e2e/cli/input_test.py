@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl's standard input as people type and save it: transactions and lines of watch -i from files, pipes and a terminal.
 Nothing is cut or left out in silence, and what is wrong is told with its line."""
 

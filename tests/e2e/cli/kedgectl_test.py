@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl against a running server: what only shows over time (watches and leases that outlive a killed server), and that
 it prints what the official etcdctl prints to the same command line, where that has been built (build/interop/bin)."""
 

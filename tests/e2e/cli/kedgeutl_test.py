@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgeutl check on a member's data folder: whole, in use, damaged, absent."""
 
 import os

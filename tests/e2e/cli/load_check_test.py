@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl check perf and check datascale: what they print, that they leave nothing behind, also when they are interrupted, and
 that they begin only where none of their keys are."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl make-mirror between two servers, kedge and (where it has been built) etcd on either side: the keys that are there, in
 pages; what changes later, in the source's order; prefixes; a source and a destination that are gone for a while."""
 

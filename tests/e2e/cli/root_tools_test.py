@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A member runs as its own user. After root has run kedgeutl on its data directory, it still starts."""
 
 import os

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What operators type and paste: member names, environment variables, printed commands, and commands on a terminal."""
 
 import concurrent.futures

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The programs, the metric and the status show one version and commit, and the build finds the commit in every kind of source tree."""
 
 import os
@@ -10,8 +9,8 @@ import urllib.request
 from pathlib import Path
 
 from harness import tally
-from harness.member import Member
 from harness.clients.metrics_page import Page
+from harness.member import Member
 from harness.programs import KEDGE, KEDGECTL, KEDGEUTL, ROOT, run
 from harness.tally import check, check_equal
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl with servers that give watches numbers of their own, as etcd's grpc-proxy, kine and old servers do: nothing that
 watches may count on a number that it asked for. The official proxy takes part where it has been built."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The bootstrap file from kedgeutl init does not bootstrap a cluster that already has backups."""
 
 import re

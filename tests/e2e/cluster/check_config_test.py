@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedge --check-config. For each configuration of a table, its verdict must agree with a real start, and it must change nothing."""
 
 import functools
@@ -10,9 +9,9 @@ import socket
 import subprocess
 import tempfile
 
-from harness.fakes import buckets
 from harness import tally
 from harness.certificates import Authority, server_flags
+from harness.fakes import buckets
 from harness.ports import free_port
 from harness.programs import KEDGE, begin, environment, has_sanitizer, kedgectl, run
 from harness.tally import check, check_equal, wait_for

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Three members: what is written through one is seen through all; the loss of any loses nothing; who was away, or lost its
 disk, is brought up to date. The long form, with a judge of everything that clients were told, is tests/interop/faults."""
 

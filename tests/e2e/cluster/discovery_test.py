@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members that find one another by DNS (--discovery-srv) or in another cluster (--discovery-endpoints), one of them an etcd where
 it is built; tools that find them; and what is refused, in etcd's words."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A member of two starts with --force-new-cluster twice in a row: because the flag was forgotten, or for a second failover."""
 
 from harness import tally

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A member that cannot serve forwards its clients' calls. The fault here is a moved WAL segment, because that needs no privileges
 and can be undone. disk_one_full_test.py and the fault matrix have the other faults."""
 
@@ -13,14 +12,14 @@ import threading
 import urllib.request
 from pathlib import Path
 
+import grpc
+from etcd3.etcdrpc import rpc_pb2 as pb
+
 from harness import certificates, programs, tally
 from harness.clients import gateway
-from harness.cluster import Cluster, Stubs, put
 from harness.clients.entry_points import Caller
-from etcd3.etcdrpc import rpc_pb2 as pb
+from harness.cluster import Cluster, Stubs, put
 from harness.tally import check, check_equal, wait_for
-
-import grpc
 
 CAUSE = "data files were deleted or moved"
 PUT = "/etcdserverpb.KV/Put"

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The programs work with a restricted /dev/shm, and without standard descriptors."""
 
 import os

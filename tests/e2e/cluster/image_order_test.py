@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The order in which a received image becomes durable (etcd#22340 / PR22314): its content, then its name in the folder,
 and only then the checkpoint that says that it is there; the new store's content before it gets the old one's name. Seen
 in what the member does to its files, by the recorder of tests/harness/preload/powerloss/."""

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What clients of three members are told while leadership moves or there is none: who waits, for how long, with which
 words; leases through followers; a leader that is asked to stop hands over first."""
 

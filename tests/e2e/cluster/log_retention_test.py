@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A follower that missed more than etcd's retention keeps (five segments, and 5,000 entries before a checkpoint) catches up
 from the leader's WAL. Segments of 64 KiB keep the test small. Arguments are flags for the members."""
 
@@ -6,12 +5,12 @@ import glob
 import sys
 import time
 
+import grpc
+from etcd3.etcdrpc import rpc_pb2 as pb
+
 from harness import tally
 from harness.cluster import Cluster, Stubs
-from etcd3.etcdrpc import rpc_pb2 as pb
 from harness.tally import check
-
-import grpc
 
 CHECKPOINT_ENTRIES = 10_000
 WHOLE_LOG = 1_000_000

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove with the thread sanitizer: it tests the client.
 """kedgectl member replace and member add --auto-promote, against kedge and against etcd.
 
@@ -10,8 +9,8 @@ import shutil
 import signal
 
 from harness import programs, tally
-from harness.cluster import Cluster
 from harness.clients.metrics_page import Page
+from harness.cluster import Cluster
 from harness.tally import check, check_equal
 
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """URLs of members that are none (PR9174): an addition is refused as etcd 3.7.1 refuses it; an update too, which etcd takes,
 and then members end over it."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Changes of the membership on three members: what is refused and in which words, learners, members that move, that were
 removed, or that lost their data, and a cluster that begins anew from one of them.
 

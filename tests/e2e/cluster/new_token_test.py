@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A new cluster with a new token starts on the addresses of an old one that is still partly running, as in etcd. A member
 that has merely lost its data is still refused."""
 

@@ -8,7 +8,6 @@ import sys
 import time
 import urllib.request
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from harness import tally
 from harness.cluster import Cluster
 from harness.member import Member

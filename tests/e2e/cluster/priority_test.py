@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """--leader-priority with real processes. tests/unit/core/priority_test.c has the rules that take minutes."""
 
 from harness import tally

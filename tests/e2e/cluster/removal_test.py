@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A member that is removed from its cluster ends; whoever has a call open at it gets an answer before. k0s and Talos ask a
 member to remove itself.
 

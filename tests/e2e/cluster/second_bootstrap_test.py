@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A founding member that loses its disk while the whole cluster is down bootstraps again, because no peer can tell it not to."""
 
 import shutil
@@ -11,7 +10,7 @@ from harness.tally import check, check_equal, wait_for
 
 def test_it_stops_instead_of_voting_when_a_peer_returns(cluster: Cluster) -> None:
     wiped, peer, _ = cluster.members
-    cluster.start(90)
+    cluster.start(wait=90)
     programs.said(peer, "put", "key", "value")
     for member in cluster.members:
         member.stop()

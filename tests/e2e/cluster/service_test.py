@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """deploy/systemd/kedge.service as docs/guides/clustering.md has it installed: systemd finds nothing wrong with it, and what it starts, with
 the variables that it gives, says that it is ready."""
 

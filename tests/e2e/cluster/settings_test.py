@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Variables as files leave them that were edited on Windows or written for another reader: a member finds its data, and does not
 begin an empty one beside it."""
 

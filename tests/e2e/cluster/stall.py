@@ -8,7 +8,6 @@ import time
 import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from harness import tally
 from harness.cluster import Cluster, Stubs
 from harness.preload.disk import Disk

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What a start refuses, makes and says, and what a stop leaves: second server on a directory, swapped directories, a log without
 its end, a store without its log, a clean stop and start."""
 

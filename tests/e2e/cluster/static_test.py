@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The programs of `make static` in a folder without anything, and in one that has another system's settings for names and for OpenSSL,
 of which no library fits them."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """SIGTERM at any moment: before the member is ready, under load, beside clients that take nothing, during a hash and a
 compaction. It ends within seconds, by the signal, and everything acknowledged is there afterwards. And what an idle
 member and clients that take nothing cost."""

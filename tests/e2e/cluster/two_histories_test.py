@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Two members lose their disks and bootstrap again while the third is down. The two histories never mix, and the commands
 that `kedgectl status` prints keep either one."""
 

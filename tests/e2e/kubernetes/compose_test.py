@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The commands, variables and health checks of deploy/compose.yaml, run as processes. No Docker engine is involved: loopback ports
 stand in for the containers' addresses, and directories for the volumes."""
 
@@ -7,8 +6,9 @@ import re
 import subprocess
 import tempfile
 
-from harness import tally
 import yaml
+
+from harness import tally
 from harness.ports import free_port
 from harness.programs import BIN, ROOT, begin, environment, kedgectl, run
 from harness.tally import check, check_equal, wait_for

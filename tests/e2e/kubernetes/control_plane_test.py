@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it needs Kubernetes, which takes ten minutes to build.
 """Kubernetes' own control plane in front of three members: a deployment grows and shrinks while members are killed, watches and
 paged lists, old versions, custom resources, a backup that is restored, and etcd replaced below a control plane that goes on."""

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it needs Helm and runs no kedge program, so CI runs it once, as a suite of its own.
 """The Helm chart without a cluster: helm lint, the values that it refuses, and what its main variants render."""
 
@@ -10,10 +9,11 @@ import re
 import shutil
 import tempfile
 
-from harness import programs, tally
 import yaml
-from harness.subjects.chart import CHART, HELM
+
+from harness import programs, tally
 from harness.programs import ROOT
+from harness.subjects.chart import CHART, HELM
 from harness.tally import check, check_equal
 
 EXISTING = "tls.source=existing,tls.existing.memberSecret=m,tls.existing.adminSecret=a,tls.existing.memberCommonName=peer"

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it needs Helm and Kubernetes, and takes minutes.
 """The Helm chart's restores, rollbacks and reinstall, with a real API server and controllers. kubelet.py runs the pods.
 
@@ -12,12 +11,12 @@ import shutil
 import subprocess
 import tempfile
 
-from harness.fakes import buckets, dns, kubelet
 from harness import programs, tally
-from harness.subjects.chart import CHART, HELM
 from harness.cluster import Cluster
 from harness.control_plane import APISERVER, CONTROLLERS, KUBECTL, ControlPlane
+from harness.fakes import buckets, dns, kubelet
 from harness.programs import ROOT
+from harness.subjects.chart import CHART, HELM
 from harness.tally import check, check_equal, wait_for
 
 CONTROLLERS_USED = "statefulset,job,serviceaccount,garbagecollector,pvc-protection,disruption"

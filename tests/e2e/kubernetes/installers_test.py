@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The command lines, variables and files with which installers start etcd, short of where things lie: each starts a member, with
 certificates and without, that passes the installer's probe, keeps a key over a restart and ends when it is told to."""
 

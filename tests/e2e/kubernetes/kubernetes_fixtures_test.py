@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it downloads k8s.io/api.
 """Each protobuf fixture of k8s.io/api, for every release in its testdata, decodes to the JSON file beside it."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What deploy/kubernetes/ describes, run as processes: the StatefulSet's members with their probes, the CronJob's and the Jobs'
 own scripts, and the kubectl commands of kubernetes.md, backup.md and restore.md from those guides (kubernetes.py stands in for
 Kubernetes)."""

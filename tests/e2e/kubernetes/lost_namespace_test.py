@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it needs Kubernetes, which takes ten minutes to build.
 """A namespace is deleted by mistake, and comes back while the control plane runs: from a second API server on `kedgeutl open`,
 and through `kedgectl undelete --namespace`. Every stored object must also decode to what the API server responds."""

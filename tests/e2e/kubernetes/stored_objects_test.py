@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Kubernetes objects in get, watch and diff. kubernetes_fixtures_test.py and lost_namespace_test.py compare them with Kubernetes."""
 
 import gzip
@@ -7,8 +6,8 @@ import json
 from harness import programs, tally
 from harness.programs import ctl, said
 from harness.subjects.stored_objects import custom, documents, envelope, managed_fields, message, metadata, store
-from harness.tally import check, check_equal, wait_for
 from harness.subjects.undeleting import delete, server
+from harness.tally import check, check_equal, wait_for
 
 
 def deployment(replicas, image="shop:1", *meta):

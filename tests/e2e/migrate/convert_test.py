@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A data folder that etcd left is kedge's after the first start, and as it was when the start is refused or killed at any
 step."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """After `downgrade enable 3.6`, a stop or an export leaves a data directory that etcd 3.6 can start on: a bbolt file with
 storage version 3.6, and a checkpoint after the entry that set version 3.7. tests/interop/migrate starts etcd 3.6 itself."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgeutl export: a member's data folder as etcd's, there whole or not at all. What it made is taken back by kedge here,
 and by etcd in tests/interop."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl migrate check reads a running cluster, and kedge refuses to join etcd 3.4 before it sends anything."""
 
 import json

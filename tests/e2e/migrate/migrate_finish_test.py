@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A cluster keeps the version of etcd 3.6 until `kedgectl migrate finish`. A stand-in plays the etcd member.
 
 tests/unit/core/cluster_version_test.c has the rules, and tests/interop/migrate uses the real etcd.

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """--etcd-readable: whenever the member ends, a copy of its data directory is all that an etcd needs, as RKE2 starts it. Where the
 official one is not built, a kedge without the flag stands in: it takes the directory for etcd's too."""
 

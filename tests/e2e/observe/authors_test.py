@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Many clients write at random through all members, while leadership moves and a leader stands still: `history` has each
 change once, and says of each whose it was. There are puts, deletes, txns of up to 100 operations, and calls whose end the
 client has not seen."""

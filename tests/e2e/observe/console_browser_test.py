@@ -1,4 +1,3 @@
-#!/usr/bin/python3 -B
 """The console's script in Chromium: the login, refreshing in place, and a member that stops responding."""
 # Only in make prove: it needs Chromium
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it waits for reloads, listings and restarts
 """Findings that take seconds to appear or to clear, and the remaining causes of a failed link."""
 
@@ -16,8 +15,8 @@ import time
 import urllib.request
 
 from harness import certificates, programs, tally
-from harness.cluster import Cluster
 from harness.clients.findings import kinds, overview, vitals, wait_for_finding
+from harness.cluster import Cluster
 from harness.member import Member
 from harness.ports import free_port
 from harness.tally import check, check_equal, wait_for

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Real faults produce the findings that name them: certificates, backups, refused peers and a start without a quorum."""
 
 import contextlib
@@ -8,8 +7,8 @@ import tempfile
 import urllib.request
 
 from harness import certificates, programs, tally
-from harness.cluster import Cluster
 from harness.clients.findings import kinds, overview, vitals, wait_for_finding
+from harness.cluster import Cluster
 from harness.member import Member
 from harness.tally import check, check_equal, wait_for
 

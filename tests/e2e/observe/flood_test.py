@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """One controller writes objects without end, as fast as it can: top names it, a quota stops it, and nobody else
 notices. Three members; the controller, its neighbours and whoever looks ask one each."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A member that has lost its quorum says so, where no restart helps: readiness and gRPC health fail, liveness does not. The pages say
 what an official etcd's say, if there is one."""
 

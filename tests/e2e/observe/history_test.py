@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Who wrote that key: each write of many clients through all members is found once, with its author, over a change of leader."""
 
 import random

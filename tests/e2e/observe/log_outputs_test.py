@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Where the server's log goes: several outputs, files, and files that are full."""
 
 import glob

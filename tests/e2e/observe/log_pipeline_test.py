@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """deploy/observability/rsyslog.conf between a member and a collector of the test's own: each line arrives, with its host, and warnings
 are in a file of their own."""
 

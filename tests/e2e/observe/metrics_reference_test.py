@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """docs/reference/metrics.md lists exactly the kedge_* metrics that a member exports with every feature turned on."""
 
 import re
@@ -6,8 +5,8 @@ import tempfile
 from pathlib import Path
 
 from harness import tally
-from harness.member import Member
 from harness.clients.metrics_page import Page
+from harness.member import Member
 from harness.ports import free_port
 from harness.programs import kedgectl
 from harness.tally import check_equal, wait_for

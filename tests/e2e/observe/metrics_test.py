@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """/metrics as Prometheus reads it: the families that etcd's dashboards and alert rules query are there and tell the truth, on three
 members of which one goes. Where there is an official etcd (build/interop/bin/etcd) all that it shows is there and looks the same, but
 for what tests/data/metrics-not-shown.tsv gives a reason for."""

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What the log says of alarms, compactions, the cluster's version, and a leader that was held up."""
 
 import fcntl

@@ -11,7 +11,6 @@ import time
 import urllib.request
 import xml.etree.ElementTree
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from harness import programs, tally
 from harness.cluster import Cluster
 from harness.preload.disk import Disk

@@ -9,7 +9,6 @@ import time
 
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from harness import tally
 from harness.cluster import Stubs
 from harness.preload.disk import Disk

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl status --wait and --safe-to-stop, on kedge and on etcd, and what status says about certificates."""
 
 import json

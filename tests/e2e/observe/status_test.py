@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl status: the sentence names what is wrong, the worst first; a healthy cluster is never called ill."""
 
 import json

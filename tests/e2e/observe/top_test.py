@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgectl top counts every key and every client, and fits a terminal."""
 
 import contextlib
@@ -13,8 +12,8 @@ import struct
 import subprocess
 import termios
 
-from harness.clients import gateway
 from harness import programs, tally
+from harness.clients import gateway
 from harness.cluster import Cluster
 from harness.member import Member
 from harness.programs import said

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Spans of calls, taken by a collector: with the caller's context, etcd's names and attributes (beside an official etcd if there is
 one), and the stages that a change went through. A collector that is not there keeps nobody waiting."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Keys and client names stay short, printable text in top, history, quota, the metrics and the log, and top counts the
 writes of every service."""
 
@@ -6,11 +5,12 @@ import json
 import queue
 import urllib.request
 
-from harness import tally
-from harness.cluster import Cluster, Stubs
 from etcd3.etcdrpc import rpc_pb2 as pb
+
+from harness import tally
 from harness.clients.gateway import b64, post
 from harness.clients.metrics_page import Page
+from harness.cluster import Cluster, Stubs
 from harness.programs import said
 from harness.tally import check, check_equal, wait_for
 

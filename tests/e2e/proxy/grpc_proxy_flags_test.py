@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What the rarer flags of `kedge grpc-proxy start` do, etcd's own beside it where that is built."""
 
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The gRPC proxy keeps clients inside --namespace, lends them no identity, and copes with authentication and a frozen member."""
 
 import contextlib
@@ -6,6 +5,8 @@ import os
 import signal
 import tempfile
 import urllib.request
+
+import grpc
 
 from harness import programs, tally
 from harness.certificates import Authority, client_flags, server_flags
@@ -15,8 +16,6 @@ from harness.member import Member
 from harness.ports import free_port
 from harness.programs import KEDGE, kedgectl, said
 from harness.tally import check, check_equal, wait_for
-
-import grpc
 
 
 def fields(first=b"", second=b""):

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """`kedge grpc-proxy start` in front of a member, etcd's beside it where that is built: what clients see through it, a namespace, the
 pages, and OpenShift's command line, which has it for its metrics alone."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """`kedge gateway start` in front of members, and etcd's where it is built: whose turn it is, who is down, and what is refused."""
 
 import os

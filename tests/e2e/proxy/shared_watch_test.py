@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Watches through `kedge grpc-proxy`: equal ones share one at the member, and each client is told what the member itself would have told
 it, also who comes late, is slow, or has lost its member."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What a start that is refused advises, followed to the letter: each way leads to a member that serves its data."""
 
 import json

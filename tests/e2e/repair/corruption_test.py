@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members that hold different data: each of the three checks finds who is wrong, and self-repair rebuilds that member.
 Two snapshots with as many revisions but another value are restored, one of them for a single member. etcdutl restores them,
 because members that kedgeutl restored from different data refuse each other before any of these checks runs."""
@@ -60,7 +59,7 @@ def lead(cluster, member):
 def test_comparing_all_data_accuses_who_differs_from_the_leader(folder):
     cluster = restored(folder, "--self-heal=off", "--corrupt-check-time=2s")
     try:
-        cluster.start(60)
+        cluster.start(wait=60)
         lead(cluster, cluster.members[0])
         wait_for("an alarm", lambda: alarms(cluster), 30)
         check(ids(cluster)["m3"] in alarms(cluster), f"{alarms(cluster)} of {ids(cluster)}")
@@ -76,7 +75,7 @@ def test_comparing_all_data_accuses_who_differs_from_the_leader(folder):
 def test_hashes_of_compactions_accuse_the_minority_whoever_leads(folder):
     cluster = restored(folder, "--self-heal=off", "--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=1s")
     try:
-        cluster.start(60)
+        cluster.start(wait=60)
         lead(cluster, cluster.members[2])
         programs.said(cluster.members[0], "compact", "10")
         wait_for("an alarm", lambda: alarms(cluster), 30)
@@ -122,7 +121,7 @@ def rebuilt_after_periodic_check(folder, checker_number):
         return found
 
     try:
-        cluster.start(90)
+        cluster.start(wait=90)
         members = wait_for("the member list", listed)
         wait_for("the difference", found_or_hand_over)
         cleared = logs[wrong].wait_for("cleared a CORRUPT alarm", 90)

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove with sanitizers: self_repair_test.py runs the same code, and the cells depend on short election timeouts.
 """A few quick cells of the recovery matrix, side by side. tests/stress/histories runs the whole sample, and compares with etcd."""
 

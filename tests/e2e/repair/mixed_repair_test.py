@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove with the thread sanitizer: self_repair_test.py runs the same threads.
 """Self-repair in clusters that etcd leads: each kind of repair works or declines with a reason, and a member that is
 healthy keeps its ID. The two clusters run side by side."""
@@ -7,9 +6,6 @@ import concurrent.futures
 import os
 import shutil
 
-from harness import programs, tally
-from harness.cluster import Cluster
-from harness.member import Member
 from e2e.repair.self_repair_test import (
     FAST,
     SHORT_WAL,
@@ -26,6 +22,10 @@ from e2e.repair.self_repair_test import (
     voters,
     wait_for_checkpoint,
 )
+
+from harness import programs, tally
+from harness.cluster import Cluster
+from harness.member import Member
 from harness.tally import check, check_equal, wait_for
 
 
@@ -130,7 +130,7 @@ def on_cluster(etcd_count, *tests):
     with Cluster(3, *FAST, *SHORT_WAL) as cluster:
         for member in cluster.members[-etcd_count:]:
             member.program = programs.ETCD
-        fill(cluster.start(120).members[0])
+        fill(cluster.start(wait=120).members[0])
         wait_for_checkpoint(cluster.members[0])
         tally.in_turn(tests, cluster, state=cluster.last_words)
 

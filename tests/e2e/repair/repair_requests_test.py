@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The requests under /kedge/repair/ on the peer port: who gets a snapshot or a replacement, and who is refused."""
 
 import contextlib

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Scrubs on request and on schedule, what follows a finding, and how the status and the metrics report it."""
 
 import glob
@@ -9,9 +8,9 @@ import threading
 import urllib.request
 
 from harness import programs, tally
+from harness.clients.metrics_page import Page
 from harness.cluster import Cluster
 from harness.member import Member
-from harness.clients.metrics_page import Page
 from harness.programs import kedgectl
 from harness.tally import check, check_equal, wait_for
 

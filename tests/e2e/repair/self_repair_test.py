@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members with damaged files repair themselves, or say why they cannot. The groups of scenarios run side by side, because
 most of their time is spent waiting for election timeouts."""
 
@@ -13,13 +12,13 @@ import signal
 import socket
 import subprocess
 
+import grpc
+from etcd3.etcdrpc import rpc_pb2 as pb
+
 from harness import programs, tally
 from harness.cluster import Cluster, Stubs
-from etcd3.etcdrpc import rpc_pb2 as pb
 from harness.member import Member
 from harness.tally import check, check_equal, wait_for
-
-import grpc
 
 FAST = ("--heartbeat-interval=20", "--election-timeout=200", "--strict-reconfig-check=false")
 SHORT_WAL = ("--snapshot-count=10", "--snapshot-catchup-entries=5")
@@ -396,7 +395,7 @@ def test_a_member_that_lost_its_wal_replaces_itself(cluster):
 
 def on_cluster(*tests):
     with Cluster(3, *FAST, *SHORT_WAL) as cluster:
-        fill(cluster.start(120).members[0])
+        fill(cluster.start(wait=120).members[0])
         for member in cluster.members:
             wait_for_checkpoint(member)
         tally.in_turn(tests, cluster, state=cluster.last_words)

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Damage of the store's file under a server with --self-heal=off: met while it runs, it ends the member with file and offset in the log and no
 wrong answer; found at the start, the start is refused with both, and the file is left as it is. A large store is served before all of it
 was checked: then damage ends the member a moment later."""

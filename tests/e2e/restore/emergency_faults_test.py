@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgeutl restore and recover with a second fault, or with an operator's mistake."""
 # Only in make prove: each scenario starts a cluster, and most wait for promotions.
 
@@ -9,9 +8,10 @@ import sys
 import time
 from pathlib import Path
 
-from harness.fakes import buckets
-from harness import tally, versitygw
 from e2e.restore.emergency_test import done, refused
+
+from harness import tally, versitygw
+from harness.fakes import buckets
 from harness.init_cluster import InitCluster
 from harness.ports import free_port
 from harness.programs import environment, skip_without_failpoints

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """An operator works from outdated files, or on the wrong member. No such mistake may cost the data of a cluster."""
 # Only in make prove: each scenario starts a cluster.
 
@@ -10,8 +9,9 @@ import socket
 import sys
 from pathlib import Path
 
-from harness import tally
 from e2e.restore.emergency_test import done, refused
+
+from harness import tally
 from harness.init_cluster import InitCluster
 from harness.ports import free_port
 from harness.programs import KEDGEUTL, run

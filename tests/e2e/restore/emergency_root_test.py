@@ -1,12 +1,12 @@
-#!/usr/bin/python3
 """kedgeutl restore and recover run as root, among files that belong to the member's user or to other programs."""
 
 import os
 import shutil
 from pathlib import Path
 
-from harness import tally
 from e2e.restore.emergency_test import done, refused
+
+from harness import tally
 from harness.init_cluster import InitCluster
 from harness.ports import free_port
 from harness.programs import KEDGEUTL, begin, environment

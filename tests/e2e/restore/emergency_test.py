@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgeutl restore and recover on a cluster from kedgeutl init. emergency_faults_test.py adds faults and mistakes."""
 
 import shlex

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Yesterday on a port: a backup as it was at any revision since its last compaction, restored and served."""
 
 import base64

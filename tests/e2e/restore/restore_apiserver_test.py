@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it needs kube-apiserver.
 """A kube-apiserver that keeps running serves the restored objects after `kedgeutl restore --require-majority`, also from its cache."""
 

@@ -1,16 +1,15 @@
-#!/usr/bin/python3
 """Space that the WAL archive frees does not end up in the restored database, where it would count toward the quota."""
 
 import os
 import tempfile
 
-from harness.clients import gateway
 from harness import tally
+from harness.clients import gateway
+from harness.clients.metrics_page import metric
+from harness.member import Member
+from harness.programs import kedgeutl, said
 from harness.subjects.archive import live_hash
 from harness.subjects.backup import wait_for_first_backup
-from harness.member import Member
-from harness.clients.metrics_page import metric
-from harness.programs import kedgeutl, said
 from harness.tally import equal, expect, wait_for
 
 VALUE_BYTES, VALUES = 500_000, 4

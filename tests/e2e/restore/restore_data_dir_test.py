@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove with the thread sanitizer: it tests the offline tools.
 """The offline tools on the data directory of a crashed member, whose last writes are only in its WAL."""
 

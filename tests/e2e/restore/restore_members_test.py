@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members that were restored from different data never serve as one cluster. The printed commands give them the same data."""
 
 import json
@@ -7,8 +6,8 @@ import shlex
 import shutil
 
 from harness import programs, tally
-from harness.subjects.lineages import ARCHIVE, archived, put, run_scenarios, start_archiving, state_of
 from harness.programs import kedgectl, kedgeutl, said
+from harness.subjects.lineages import ARCHIVE, archived, put, run_scenarios, start_archiving, state_of
 from harness.tally import check, check_equal, wait_for
 
 REFUSED = "restored from different data"

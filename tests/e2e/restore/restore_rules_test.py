@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A restore or a recovery drops only writes from before its command ran, and one member never stops a quorum.
 
 Without KEDGE_TEST_ALL, only the scenarios in SAMPLE run. Arguments select scenarios by name."""
@@ -14,8 +13,9 @@ import sys
 from http.client import HTTPException
 from pathlib import Path
 
-from harness import tally
 from e2e.restore.emergency_test import done, refused
+
+from harness import tally
 from harness.init_cluster import InitCluster
 from harness.ports import free_port
 from harness.programs import KEDGEUTL, run

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgeutl restore and recover find a member's settings in variables, environment files and static pod manifests."""
 
 import contextlib

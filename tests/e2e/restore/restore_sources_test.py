@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The sources of restore, snapshot restore, open and diff: data that was set aside, selecting flags, and a drill."""
 
 import contextlib
@@ -13,14 +12,15 @@ import tempfile
 import time
 from pathlib import Path
 
+from e2e.repair.self_repair_test import corrupt, segment, store
+from e2e.restore.restore_settings_test import FAST, expect, variables
+
 from harness import tally
 from harness.cluster import Cluster
 from harness.init_cluster import InitCluster
 from harness.member import Member
 from harness.ports import free_port
 from harness.programs import BIN, KEDGEUTL, ROOT, begin, ctl, ended, environment, kedgectl, kedgeutl, run, said
-from e2e.restore.restore_settings_test import FAST, expect, variables
-from e2e.repair.self_repair_test import corrupt, segment, store
 from harness.tally import check, check_equal, wait_for
 
 SMALL_WAL = {"KEDGE_TEST_WAL_SEGMENT_BYTES": str(1 << 20)}

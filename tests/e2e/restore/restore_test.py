@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgeutl snapshot restore and what goes with it, on real processes: three members from one file form a cluster, revisions
 bumped, a bare db, a restore that is killed again and again, and (where the official programs are) etcdutl beside it."""
 

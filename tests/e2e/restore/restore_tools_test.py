@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Every way to restore gives a cluster that works: each tool against what must hold afterward.
 
 Each tool gets one of the cases, and with KEDGE_TEST_ALL=1 all of them. `tests/interop/build.sh older` builds etcdutl 3.5 and 3.6."""
@@ -12,10 +11,11 @@ import shutil
 import time
 from pathlib import Path
 
-from harness.clients import findings
-from harness import programs, tally
-from harness.cluster import Cluster, Stubs
 from etcd3.etcdrpc import rpc_pb2 as pb
+
+from harness import programs, tally
+from harness.clients import findings
+from harness.cluster import Cluster, Stubs
 from harness.log import Log
 from harness.ports import free_port
 from harness.programs import ETCDUTL, KEDGECTL, KEDGEUTL, OFFICIAL, ctl, said

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove with the thread sanitizer: it takes minutes in that build.
 """kedgectl undelete against a model: random puts, deletes, range deletes, lease revocations and re-creations, on kedge and on
 etcd. UNDELETE_SEEDS="1 2 3" chooses the seeds."""
@@ -8,8 +7,8 @@ import random
 
 from harness import programs, tally
 from harness.clients.gateway import post, put
-from harness.tally import check_equal
 from harness.subjects.undeleting import contents, delete, refused, report, server
+from harness.tally import check_equal
 
 NAMES = [b"a", b"a\0", b"a\0\0", b"a\n", b"a/1", b"a/2", b"a\xff", b"b", b"b/1", b"b/\xfe\x00", b"c c"]
 VALUES = [b"", b"\n", b"text\n", b"\0", b"two words"]

@@ -1,14 +1,23 @@
-#!/usr/bin/python3
 """kedgectl undelete --namespace on stored objects of our own. lost_namespace_test.py runs it with Kubernetes."""
 
 import time
 
-from harness.subjects import archive
 from harness import programs, tally
 from harness.programs import said
-from harness.subjects.stored_objects import DELETION_TIMESTAMP, custom, documents, envelope, managed_fields, message, metadata, owner, store
-from harness.tally import check, check_equal, wait_for
+from harness.subjects import archive
+from harness.subjects.stored_objects import (
+    DELETION_TIMESTAMP,
+    custom,
+    documents,
+    envelope,
+    managed_fields,
+    message,
+    metadata,
+    owner,
+    store,
+)
 from harness.subjects.undeleting import compact, delete, refused, server, undelete
+from harness.tally import check, check_equal, wait_for
 
 SHOP = "--namespace=shop"
 

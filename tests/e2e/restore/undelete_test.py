@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove with sanitizers: it is slow in those builds, and undelete_model_test.py runs the command there.
 """kedgectl undelete: refusals, limits, races, interruptions, authentication, times and backups."""
 
@@ -7,13 +6,12 @@ import signal
 import tempfile
 import time
 
-from harness.subjects import archive
-from harness.fakes import buckets
 from harness import programs, tally
-from harness.subjects.backup import wait_for_first_backup
 from harness.clients.gateway import b64, post, put
+from harness.fakes import buckets
 from harness.programs import said
-from harness.tally import check, check_equal, wait_for
+from harness.subjects import archive
+from harness.subjects.backup import wait_for_first_backup
 from harness.subjects.undeleting import (
     compact,
     contents,
@@ -24,6 +22,7 @@ from harness.subjects.undeleting import (
     span,
     undelete,
 )
+from harness.tally import check, check_equal, wait_for
 
 
 def put_many(member, prefix, count, lease=0, each=100):

@@ -1,10 +1,9 @@
-#!/usr/bin/python3
 """Times of writes in a cluster with etcd, whose proposals carry none: a member that missed the writes refuses."""
 
 from harness import programs, tally
+from harness.programs import kedgectl, said
 from harness.subjects.archive import next_second
 from harness.subjects.lineages import check_fails, run_scenarios, state_of
-from harness.programs import kedgectl, said
 from harness.tally import check, check_equal, wait_for
 
 

@@ -1,15 +1,15 @@
-#!/usr/bin/python3
 """The times of writes in a cluster in which one member's clock is wrong."""
 
 import subprocess
 import tempfile
 import time
 
+from e2e.restore.emergency_test import done
+from e2e.restore.restore_rules_test import MAJORITY, last_advice, listen, run_scenario, start_in_order
+
 from harness import tally
 from harness.cluster import Cluster, put
-from e2e.restore.emergency_test import done
 from harness.programs import environment, has_sanitizer, said
-from e2e.restore.restore_rules_test import MAJORITY, last_advice, listen, run_scenario, start_in_order
 from harness.tally import check_equal, wait_for
 
 SHIFTED_CLOCK = """

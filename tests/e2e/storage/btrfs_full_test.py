@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A full file system that copies on write: a member starts on it and serves reads, and takes writes again when there is space.
 Needs root and btrfs, for a small file system of its own."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Defragment: the file gets smaller while clients read and write, a store at its quota is written to again afterwards, and
 a SIGKILL at any moment of it leaves a store with the same content."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A full disk: writes are answered with NOSPACE, reads and leases go on, nothing acknowledged is lost, and when there is
 space again the member recovers by itself, its alarm included. Needs root, for a small file system of its own."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """One full disk in a cluster of three: the others are a quorum and take writes, no alarm is raised, log and status say whose
 disk it is, and that member comes back by itself when there is space. Needs root, for a small file system of its own."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A file system that has a little space left, but not for all of a write: ext4 writes in steps of up to some megabytes, and
 cuts the store's write short before the step that it has no room for. LMDB tells that as an error of the disk. The member
 takes it for what it is, and goes on. Needs root, for a small file system of its own."""

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 # Only in make prove: it needs a build with failpoints, so CI runs it in a suite of its own.
 """Every failpoint that etcd's robustness suite uses is reached by the trigger that the suite uses for it. A crash in
 the middle of a repair or a restore loses nothing."""
@@ -12,15 +11,15 @@ import threading
 import urllib.request
 from pathlib import Path
 
-from harness import programs, tally
+import grpc
 from e2e.repair import self_repair_test as repair
-from harness.cluster import Cluster, Stubs
 from etcd3.etcdrpc import rpc_pb2 as pb
+
+from harness import programs, tally
+from harness.cluster import Cluster, Stubs
 from harness.ports import free_port
 from harness.programs import skip_without_failpoints
 from harness.tally import check, check_equal, wait_for
-
-import grpc
 
 BY_WRITES = ["raftBeforeSave", "raftAfterSave", "beforeWritebackBuf", "afterWritebackBuf", "beforeStartDBTxn", "afterStartDBTxn",
              "commitBeforePreCommitHook", "commitAfterPreCommitHook", "beforeCommit", "afterCommit", "raftBeforeLeaderSend",

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Files are deleted, moved or replaced under a running member. It stops accepting writes and says why, its clients move to
 another member, and a snapshot can still save the data."""
 
@@ -8,15 +7,15 @@ import shutil
 import urllib.request
 from pathlib import Path
 
-from harness import programs, tally
-from harness.cluster import Cluster
+import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
+
+from harness import programs, tally
 from harness.clients.health import page
+from harness.cluster import Cluster
 from harness.member import Member
 from harness.tally import check, check_equal, wait_for
-
-import grpc
 
 CAUSE = "data files were deleted or moved"
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The quota: what the manual of etcd tells its users to do when it is reached works as it stands there, and nobody has to: once
 a compaction has made room, the alarm ends by itself, on one member and on three."""
 

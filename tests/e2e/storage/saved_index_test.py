@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The index that a member leaves for its next start: whatever happened to it or to the store meanwhile, the start has the
 store's state."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Sync markers tell a hole in the WAL from a torn write, and etcd reads a WAL that has them or that kedge has rebased."""
 
 import glob

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A CA whose PEM block is damaged was not removed on purpose, so the connections that it verified stay open."""
 
 import http.client

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A real kube-apiserver keeps working through a CA rotation, and the rotation waits until it has been restarted."""
 # Only in make prove: it needs kube-apiserver
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The files of each stage of kedgeutl init --rotate-ca, as openssl verifies them."""
 
 import os

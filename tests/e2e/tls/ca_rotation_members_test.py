@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A CA rotation while one member is down and another is added."""
 # Only in make prove: it waits for a restart and for a new member
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """kedgeutl init --rotate-ca on a running cluster, with writes throughout and an operator who makes mistakes."""
 
 import base64

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Clients that fail because of a certificate get a finding and a metric. Probes and scans get no finding."""
 
 import contextlib

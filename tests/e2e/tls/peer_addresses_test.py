@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members that reach each other over mutual TLS at link-local addresses, or from a fixed local address. The test runs in its own
 network namespace."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """With OpenSSL 3.5, members and kedgectl prefer a post-quantum key exchange, and still connect to older libraries.
 NEW_OPENSSL is a prefix with bin/openssl and lib/."""
 # Only in make prove: it needs OpenSSL 3.5

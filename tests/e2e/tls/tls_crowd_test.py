@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """CVE-2026-73500: strangers who connect to a port that speaks TLS and say nothing, or half a greeting. Whoever comes then is served at
 once, memory stays small, and after ten seconds they are gone. TLS_STRANGERS: how many, 2,000 without it."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Where a member listens: https and http in one list and at one address, TLS over a socket file, certificates that it makes itself.
 And how long its certificates are still good, on /metrics and in the log."""
 

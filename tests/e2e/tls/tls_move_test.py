@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Members that come to speak TLS with each other one after the other, as docs/guides/tls.md tells it, while clients write; and members of
 etcd's among them, where it has been built."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Pages over TLS in whatever version of HTTP a client offers: curl's outcomes are the same with etcd 3.7.5, which is asked too where
 it has been built."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Who is refused over TLS, and what the client and the log are told: the texts are etcd 3.7.1's (docs/internals/etcd/tls.md), and where it
 has been built it is asked for them again. tests/interop/tls has many more clients, and needs Go."""
 

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Three members that want certificates of clients and of each other: every kind of client does its work, members come, and all
 certificates are renewed while it goes on. Who has none is refused and told why."""
 

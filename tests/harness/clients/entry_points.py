@@ -11,10 +11,10 @@ import re
 import ssl
 import threading
 
+import grpc
+
 from harness import programs
 from harness.clients.protobuf_wire import varint
-
-import grpc
 
 TIMEOUT = 60
 Answer = collections.namedtuple("Answer", "error body")  # error: None if the call succeeded

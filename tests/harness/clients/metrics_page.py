@@ -19,7 +19,9 @@ class Page:
                 self.rows.append((name, dict(LABEL.findall(labels or "")), float(value)))
 
     def value(self, name, **labels):
-        """The sum of the rows that have these labels."""
+        """The sum of the rows that have these labels. A family may have no rows yet, but it must exist."""
+        if name not in self.types and re.sub("_(bucket|count|sum)$", "", name) not in self.types:
+            raise AssertionError(f"/metrics has no {name}")
         return sum(v for n, has, v in self.rows if n == name and labels.items() <= has.items())
 
     def shape(self, family):

@@ -4,7 +4,6 @@ import os
 import socket
 import struct
 import subprocess
-import sys
 import tempfile
 import threading
 
@@ -14,19 +13,12 @@ A, SRV = 1, 33
 
 
 def alone():
-    """Goes on in a network and a file system of the process's own, or skips the test."""
-    if os.environ.get("TEST_ALONE"):
-        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-        with tempfile.NamedTemporaryFile("w", prefix="kedge-e2e.") as file:
-            file.write("nameserver 127.0.0.1\noptions timeout:1 attempts:1\n")
-            file.flush()
-            subprocess.run(["mount", "--bind", file.name, "/etc/resolv.conf"], check=True)
-        return
-    apart = ["unshare", "--net", "--mount", "--propagation", "private"]
-    if subprocess.run([*apart, "ip", "link", "set", "lo", "up"], capture_output=True, check=False).returncode != 0:
-        tally.skip_all("no network of its own here")
-    os.environ["TEST_ALONE"] = "1"
-    os.execvp(apart[0], [*apart, sys.executable, *sys.argv])
+    """Directs lookups to loopback. The test must have the marker `isolated`, or this would change the machine's resolver."""
+    tally.check(os.environ.get("KEDGE_TEST_ISOLATED"), "the test lacks the marker isolated")
+    with tempfile.NamedTemporaryFile("w", prefix="kedge-e2e.") as file:
+        file.write("nameserver 127.0.0.1\noptions timeout:1 attempts:1\n")
+        file.flush()
+        subprocess.run(["mount", "--bind", file.name, "/etc/resolv.conf"], check=True)
 
 
 def encoded(name):

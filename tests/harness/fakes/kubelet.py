@@ -18,8 +18,8 @@ import threading
 import time
 import urllib.request
 
-from harness.fakes import dns
 from harness.control_plane import Refused
+from harness.fakes import dns
 from harness.fakes.kubernetes import expand
 
 

@@ -8,12 +8,12 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from harness import tally
-from harness.subjects.archive import live_hash, restored, revision_of
-from harness.subjects.backup import wait_for_first_backup
+from harness.clients.metrics_page import metric
 from harness.cluster import Cluster
 from harness.member import Member
-from harness.clients.metrics_page import metric
 from harness.programs import Result, kedgeutl, said
+from harness.subjects.archive import live_hash, restored, revision_of
+from harness.subjects.backup import wait_for_first_backup
 from harness.tally import check, wait_for
 
 State = tuple[int, int]  # the hash of the keys, and the revision

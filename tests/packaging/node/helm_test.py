@@ -19,10 +19,11 @@ from worker_node import WorkerCluster
 
 # isort: split
 import argo
+
 from harness import tally
 from harness.certificates import Authority
-from harness.subjects.chart import HELM
 from harness.control_plane import Refused
+from harness.subjects.chart import HELM
 from harness.tally import check, check_equal
 
 CHART = "deploy/helm/kedge"

@@ -16,8 +16,8 @@ import yaml
 from node import HOST, PROGRAMS, QUIET_KUBELET, ROOT, Node, run
 
 # isort: split
-from harness.fakes import buckets
 from harness import control_plane, versitygw
+from harness.fakes import buckets
 from harness.tally import check, wait_for
 
 CONFIG_MAP = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config"

@@ -8,8 +8,9 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
-from harness import tally
 from node import ROOT, Node, isolate, run
+
+from harness import tally
 from harness.tally import check, check_equal
 
 PACKAGES = ROOT / "build/package-test"

@@ -11,12 +11,12 @@ from types import SimpleNamespace
 from node import PROGRAMS, ROOT, run
 
 # isort: split
-from harness import programs
-from harness.subjects.chart import HELM
-from harness.cluster import Stubs
-from harness.tally import check, check_equal, wait_for
-
 import grpc
+
+from harness import programs
+from harness.cluster import Stubs
+from harness.subjects.chart import HELM
+from harness.tally import check, check_equal, wait_for
 
 PATIENCE_SECONDS = 1200
 

@@ -6,9 +6,8 @@ Only the stubs are aetcd's, because its client takes a single endpoint.
 import asyncio
 import sys
 
-from aetcd import rpc
-
 import grpc
+from aetcd import rpc
 
 TIMEOUT_SECONDS = 10
 

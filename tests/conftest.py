@@ -1,0 +1,128 @@
+"""What pytest does around every test: the markers of pytest.ini, the check for crashes, and the report of a failure."""
+
+import faulthandler
+import gc
+import os
+import random
+import re
+import sys
+import threading
+
+import pytest
+
+from harness import processes, programs, scope
+from harness.fixtures import *
+
+ISOLATE = ["unshare", "--net", "--mount", "sh", "-c", 'ip link set lo up && KEDGE_TEST_ISOLATED=1 exec "$@"', "sh"]
+
+
+def pytest_sessionstart():
+    if not os.access(programs.KEDGE, os.X_OK):
+        raise pytest.UsageError(f"{programs.KEDGE} does not exist; run make first")
+
+
+def is_slow(item):
+    builds = {None: True, "any": programs.has_sanitizer(), "thread": programs.has_thread_sanitizer()}
+    return item.get_closest_marker("own_suite") or any(builds[mark.kwargs.get("sanitizer")] for mark in item.iter_markers("slow"))
+
+
+def pytest_collection_modifyitems(session, config, items):
+    if not os.environ.get("KEDGE_TEST_ALL") and not config.option.keyword:
+        slow = [item for item in items if is_slow(item) and not session.isinitpath(item.path)]
+        config.hook.pytest_deselected(items=slow)
+        items[:] = [item for item in items if item not in slow]
+
+
+def run_isolated(item):
+    if programs.run(*ISOLATE, "true").status != 0:
+        pytest.skip("no network namespaces here")
+    result = programs.run(*ISOLATE, sys.executable, "-m", "pytest", "-q", f"{item.path}::{item.name}", env=None, timeout=None)
+    if result.status == pytest.ExitCode.NO_TESTS_COLLECTED and (skip := re.search(r"SKIPPED .*?: (.*)", result.out)):
+        pytest.skip(skip[1])
+    if result.status != 0:
+        pytest.fail(result.out + result.errors, pytrace=False)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    if item.get_closest_marker("etcd") and not os.access(programs.ETCD, os.X_OK):
+        item.add_marker(pytest.mark.skip("etcd is not built; run tests/interop/build.sh"))
+    if item.get_closest_marker("root") and os.geteuid() != 0:
+        item.add_marker(pytest.mark.skip("needs root"))
+    if item.get_closest_marker("failpoints") and not programs.has_failpoints():
+        item.add_marker(pytest.mark.skip("a build without failpoints"))
+    if item.get_closest_marker("isolated") and not os.environ.get("KEDGE_TEST_ISOLATED"):
+        item.setup, item.runtest = lambda: None, lambda: run_isolated(item)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def file_scope():
+    with scope.Scope() as stack:
+        os.chdir(programs.ROOT)
+        random.seed(1)
+        stack.callback(gc.collect)  # closes forgotten gRPC channels, which would reconnect to another test's ports
+        stack.callback(processes.kill_all)
+        yield
+
+
+@pytest.fixture(autouse=True)
+def stack():
+    """An ExitStack that lasts as long as the test."""
+    with scope.Scope() as stack:
+        random.seed(1)
+        yield stack
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_runtest_call():
+    """Runs after a test that has raised nothing."""
+    processes.verify()
+    if skips := sorted({why for each in scope.active for why in each.skips}):
+        pytest.skip(f"passed only in part: {'; '.join(skips)}")
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_protocol(item):
+    """pytest-timeout raises one exception. That is not enough for a test that then hangs again, for example to join a thread."""
+    def abort():
+        item.config.pluginmanager.getplugin("capturemanager").suspend()
+        print(f"FAILED {item.nodeid} still hangs; its files are in", *(each.directory for each in scope.active), file=sys.stderr)
+        faulthandler.dump_traceback()
+        for process in list(processes.unverified):
+            process.kill()
+        os._exit(1)
+
+    processes.last_lines.clear()
+    mark, option = item.get_closest_marker("timeout"), item.config.option.timeout
+    seconds = float(mark.args[0] if mark else item.config.getini("timeout") if option is None else option)
+    timer = threading.Timer(1.2 * seconds + 3, abort)
+    if seconds and not item.config.option.usepdb:
+        timer.start()
+    yield
+    timer.cancel()
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    report = (yield).get_result()
+    if report.when == "setup":
+        item.directories = [each.directory for each in scope.active]
+    if report.skipped:
+        report.longrepr = (str(item.path), item.location[1] + 1, report.longrepr[2])  # the test, not the helper that skipped it
+    if report.failed:
+        scope.fail()
+        for process in list(processes.unverified):
+            process.verify()
+        for path, lines in list(processes.last_lines.items())[-6:]:
+            report.sections.append((f"the end of {path}", "\n".join(line.rstrip()[:400] for line in lines)))
+        if kept := [str(path) for path in item.directories if any(path.glob("*"))]:
+            report.sections.append(("logs and data are kept in", "\n".join(kept)))
+
+
+def pytest_sessionfinish(session):
+    """A run in which everything was skipped has shown nothing."""
+    config = session.config
+    if session.exitstatus == pytest.ExitCode.OK and not hasattr(config, "workerinput"):
+        stats = config.pluginmanager.getplugin("terminalreporter").stats
+        if stats.get("skipped") and not stats.get("passed") and not config.option.collectonly:
+            session.exitstatus = pytest.ExitCode.NO_TESTS_COLLECTED

@@ -1,0 +1,45 @@
+"""The fixtures that every test can use. A file overrides one by defining its own with the same name."""
+
+import tempfile
+
+import pytest
+
+from harness.cluster import Cluster
+from harness.member import Member
+from harness.programs import ETCD, KEDGE
+
+
+def flags_of(request):
+    """The flags of the file come first, so that those of a test override them."""
+    return [flag for mark in reversed(list(request.node.iter_markers("flags"))) for flag in mark.args]
+
+
+@pytest.fixture
+def member(request):
+    """A running cluster of one."""
+    return Member(*flags_of(request)).start()
+
+
+@pytest.fixture
+def cluster(request):
+    """A running cluster of three."""
+    with Cluster(3, *flags_of(request)) as cluster:
+        yield cluster.start()
+
+
+@pytest.fixture(params=[pytest.param(KEDGE, id="kedge"), pytest.param(ETCD, id="etcd", marks=pytest.mark.etcd)])
+def program(request):
+    """Runs the test once with each server."""
+    return request.param
+
+
+@pytest.fixture
+def directory():
+    """The path of an empty directory."""
+    return tempfile.mkdtemp()
+
+
+@pytest.fixture
+def folder(directory):
+    """The same, for the files in tests/lint/exempt-files."""
+    return directory
