@@ -2,6 +2,31 @@
 
 import errno
 import os
+import shutil
+import subprocess
+import tempfile
+
+import pytest
+
+from harness import programs, scope
+
+MKFS_FLAGS = {"btrfs": [], "ext4": ["-m", "0"]}  # no blocks are reserved for root
+
+
+def mount(mebibytes, kind="tmpfs", at=None):
+    """Returns the directory of a new file system, which lasts as long as the test. The test needs the marker `root`."""
+    directory, source = at or tempfile.mkdtemp(), ["-o", f"size={mebibytes}m", "tmpfs"]
+    with tempfile.NamedTemporaryFile() as image:
+        if kind != "tmpfs":
+            source = ["-o", "loop", image.name]
+            image.truncate(mebibytes << 20)
+            if shutil.which(f"mkfs.{kind}"):
+                subprocess.run([f"mkfs.{kind}", "-q", *MKFS_FLAGS[kind], image.name], check=True)
+        if programs.run("mount", "-t", kind, *source, directory).status != 0:
+            pytest.skip(f"no {'btrfs' if kind == 'btrfs' else 'file system'} can be mounted here")
+    # A member that was created before this call is still running then.
+    scope.active[-1].callback(subprocess.run, ["umount", "--lazy", directory], check=True)
+    return directory
 
 
 def room(folder):
