@@ -5,8 +5,10 @@ import tempfile
 import pytest
 
 from harness.cluster import Cluster
+from harness.fakes import buckets
 from harness.member import Member
 from harness.programs import ETCD, KEDGE
+from harness.subjects import lineages
 
 
 def flags_of(request):
@@ -31,6 +33,21 @@ def cluster(request):
 def program(request):
     """Runs the test once with each server."""
     return request.param
+
+
+@pytest.fixture
+def site():
+    """A backup directory, with methods to back up to it and restore from it."""
+    return lineages.Site()
+
+
+@pytest.fixture
+def store(stack):
+    """A fake S3 server. The programs that start after it get its endpoint and keys from the environment."""
+    store = buckets.Store()
+    stack.callback(store.close)
+    buckets.keep_to(store, **buckets.keys())
+    return store
 
 
 @pytest.fixture

@@ -78,6 +78,7 @@ class Store:
         self.mib_s = 0  # seconds that it takes for each MiB
         self.behind = None
         self.lock = threading.RLock()
+        self.closed = threading.Event()
 
         class Server(http.server.ThreadingHTTPServer):
             daemon_threads = True
@@ -119,6 +120,7 @@ class Store:
         self.faults, self.fault = 0, fault
 
     def close(self):
+        self.closed.set()
         self.server.shutdown()
         self.server.server_close()
 
@@ -328,7 +330,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if fault in (None, "moved", "lost answer", "half an answer"):
             return False
         if fault == "hang":
-            time.sleep(60)
+            self.store.closed.wait(60)
         if fault in ("silence", "hang"):
             self.close_connection = True
         elif fault == "too large":

@@ -5,12 +5,12 @@ import json
 import os
 import random
 import re
-import shutil
 import subprocess
 
 from harness.clients.metrics_page import metric
-from harness.programs import kedgectl, kedgeutl
-from harness.tally import end, expect, wait, wait_for  # noqa: F401  tests take them from here
+from harness.cluster import Stubs
+from harness.programs import kedgeutl
+from harness.tally import expect, wait_for
 
 NAME = re.compile(r"kedge-\d{8}T\d{6}Z-r\d+\.db(\.zst)?$")
 
@@ -39,8 +39,6 @@ def check_file(target, note):
     run = kedgeutl("snapshot", "restore", path, "--dry-run")
     expect("it can be restored", run.status == 0, run.errors)
     if note["compress"] == "zstd":
-        if shutil.which("zstd") is None:
-            return
         plain = os.path.join(target, ".plain")
         subprocess.run(["zstd", "-q", "-d", "-f", path, "-o", plain], check=True)
         path = plain
@@ -55,5 +53,6 @@ def check_file(target, note):
 
 
 def put_some(member, count=30, size=50000):
-    for i in range(count):
-        kedgectl("put", f"fill/{i}", random.randbytes(size // 2).hex(), endpoints=member.endpoint)
+    with Stubs(member) as s:
+        for i in range(count):
+            s.put(b"fill/%d" % i, random.randbytes(size // 2).hex().encode())

@@ -4,12 +4,9 @@ import json
 import os
 import shutil
 import tempfile
-from collections.abc import Callable, Iterable
 from typing import Any
 
-from harness import tally
 from harness.clients.metrics_page import metric
-from harness.cluster import Cluster
 from harness.member import Member
 from harness.programs import Result, kedgeutl, said
 from harness.subjects.archive import live_hash, restored, revision_of
@@ -21,24 +18,16 @@ ARCHIVE = "--backup-log=1s"
 
 
 class Site:
-    """The files and servers of one scenario."""
+    """A backup directory, inside a scratch directory."""
 
     def __init__(self) -> None:
         self.scratch = tempfile.mkdtemp(prefix="kedge-lineage.")
         self.backups = os.path.join(self.scratch, "backups")
-        self.members: list[Member] = []
         os.mkdir(self.backups)
 
     def member(self, *flags: str) -> Member:
         """A member that backs up to this site. It is not started."""
-        self.members.append(Member(f"--backup-dir={self.backups}", *flags))
-        return self.members[-1]
-
-    def cluster(self, *flags: str) -> Cluster:
-        """Three members with only these flags. They are not started."""
-        cluster = Cluster(3, *flags)
-        self.members += cluster.members
-        return cluster
+        return Member(f"--backup-dir={self.backups}", *flags)
 
     def restore(self, member: Member, *flags: str, source: str = "") -> Result:
         """Replaces the member's data directory."""
@@ -63,14 +52,6 @@ class Site:
         """The paths of the finished files whose names contain `part`, in the order of their names."""
         return [os.path.join(self.backups, name) for name in sorted(os.listdir(self.backups))
                 if name.startswith("kedge-") and part in name and not name.endswith(".part")]
-
-    def logs(self) -> str:
-        return "\n".join(f"--- {member.name}\n{member.output(10)}" for member in self.members)
-
-    def close(self) -> None:
-        for member in self.members:
-            member.close()
-        shutil.rmtree(self.scratch)
 
 
 def state_of(member: Member) -> State:
@@ -116,14 +97,3 @@ def corrupt(path: str) -> None:
         byte = file.read(1)[0]
         file.seek(-1, os.SEEK_CUR)
         file.write(bytes([byte ^ 0xFF]))
-
-
-def run_scenarios(tests: Iterable[Callable[[Site], None]]) -> None:
-    """Gives each scenario its own site, and ends the test."""
-    for test in tests:
-        site = Site()
-        try:
-            tally.scenario(test, site, state=site.logs)
-        finally:
-            site.close()
-    tally.end()

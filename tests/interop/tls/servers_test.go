@@ -60,7 +60,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	certificates = filepath.Join(folder, "certificates")
-	if out, err := exec.Command("../../e2e/certs.sh", certificates).CombinedOutput(); err != nil {
+	if out, err := exec.Command("../../harness/certs.sh", certificates).CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "certs.sh: %v\n%s", err, out)
 		os.Exit(1)
 	}
