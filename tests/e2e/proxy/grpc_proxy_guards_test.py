@@ -73,13 +73,13 @@ def test_nothing_names_a_neighbour(member, proxy):
             return page.read().decode()
 
     wait_for("the member's metrics name the neighbour", lambda: "neighbour" in members_page())
-    relayed = proxy.page("/metrics")
+    relayed = proxy.get("/metrics")
     check("etcd_server_has_leader 1" in relayed and "neighbour" not in relayed, relayed)
 
 
 def is_healthy(proxy):
     with contextlib.suppress(OSError):
-        return proxy.page("/health") == '{"health":"true","reason":""}'
+        return proxy.get("/health") == '{"health":"true","reason":""}'
     return False
 
 

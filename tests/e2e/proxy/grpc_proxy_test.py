@@ -39,9 +39,9 @@ def test_calls_go_through(program, member):
         lease = ctl("lease", "grant", "60").split()[1]
         check("granted with TTL(60s)" in ctl("lease", "timetolive", lease), lease)
         check_equal("members", json.loads(ctl("member", "list", "-w", "json"))["members"][0]["clientURLs"], ["127.0.0.1:23790"])
-        check_equal("health", proxy.page("/health"), '{"health":"true","reason":""}')
-        check("etcd_server_has_leader 1" in proxy.page("/metrics"), "metrics of the member")
-        check("process_resident_memory_bytes" in proxy.page("/proxy/metrics"), "its own metrics")
+        check_equal("health", proxy.get("/health"), '{"health":"true","reason":""}')
+        check("etcd_server_has_leader 1" in proxy.get("/metrics"), "metrics of the member")
+        check("process_resident_memory_bytes" in proxy.get("/proxy/metrics"), "its own metrics")
 
 
 def test_a_namespace(program, member):

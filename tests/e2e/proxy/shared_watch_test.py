@@ -71,7 +71,7 @@ def test_equal_watches_share_one(member, proxy):
     try:
         said(member, "put", "s0", "first")
         wait_for("one at the member", lambda: at_the_member(member) == 1, 20)
-        check("etcd_grpc_proxy_watchers_coalescing_total 5" in proxy.page("/proxy/metrics"), "five more than that")
+        check("etcd_grpc_proxy_watchers_coalescing_total 5" in proxy.get("/proxy/metrics"), "five more than that")
         for i in range(100):
             said(member, *(("del", f"s{i % 7}") if i % 5 == 4 else ("put", f"s{i % 7}", str(i))))
         direct = Watching(member, dict(everything, prev_kv=True, start_revision=watching[0].events()[0][2]))

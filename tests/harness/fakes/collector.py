@@ -6,37 +6,15 @@ from dataclasses import dataclass, field
 
 import grpc
 
+from harness.clients.protobuf_wire import decode
 from harness.ports import free_port
 
 EXPORT = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
 KINDS = {1: "internal", 2: "server"}
 
 
-def fields(data):
-    """(number, value) of each field of a message: bytes, or a number."""
-    at = 0
-
-    def varint():
-        nonlocal at
-        value = shift = 0
-        while True:
-            value |= (data[at] & 0x7F) << shift
-            at, shift = at + 1, shift + 7
-            if data[at - 1] < 0x80:
-                return value
-
-    while at < len(data):
-        key = varint()
-        if key & 7 == 0:
-            yield key >> 3, varint()
-            continue
-        size = {1: 8, 5: 4}.get(key & 7) or varint()
-        value, at = data[at : at + size], at + size
-        yield key >> 3, value if key & 7 == 2 else int.from_bytes(value, "little")
-
-
 def all_of(data, number):
-    return [value for n, value in fields(data) if n == number]
+    return decode(data)[number]
 
 
 def one_of(data, number, default=b""):
@@ -47,7 +25,7 @@ def attributes(data, number):
     """Texts, bools and numbers by their keys."""
     found = {}
     for attribute in all_of(data, number):
-        kind, value = next(fields(one_of(attribute, 2)), (1, b""))
+        kind, [value] = next(iter(decode(one_of(attribute, 2)).items()), (1, [b""]))
         if kind == 3 and value >> 63:
             value -= 1 << 64
         found[one_of(attribute, 1).decode()] = value.decode() if kind == 1 else bool(value) if kind == 2 else value

@@ -3,20 +3,7 @@
 import json
 
 from harness.clients.gateway import b64, post
-
-
-def varint(number):
-    number &= (1 << 64) - 1
-    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
-
-
-def message(*fields):
-    """Each field is (number, value). A value is an integer, a string, or bytes such as another message."""
-    out = b""
-    for number, value in fields:
-        data = value.encode() if isinstance(value, str) else value
-        out += varint(number << 3) + varint(data) if isinstance(data, int) else varint(number << 3 | 2) + varint(len(data)) + data
-    return out
+from harness.clients.protobuf_wire import message
 
 
 def envelope(api_version, kind, *fields, encoding=""):
