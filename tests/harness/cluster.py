@@ -176,3 +176,12 @@ def put(member, key, value=b"v", timeout=60):
     """Stubs.put on a connection of its own."""
     with Stubs(member) as s:
         return s.put(key, value, timeout)
+
+
+def status_of(member):
+    with Stubs(member) as s:
+        return s.maintenance.Status(pb.StatusRequest(), timeout=60)
+
+
+def id_of(member):
+    return status_of(member).header.member_id

@@ -2,6 +2,15 @@
 
 import os
 
+from harness.preload import library
+
+
+def make_stallable(*members):
+    """Call this before they start."""
+    path = library.build("stall")
+    for member in members:
+        member.environment |= {"LD_PRELOAD": path, "STALL_FILE": os.path.join(member.folder, "stall")}
+
 
 class Disk:
     """A member's disk, hanging inside `with`; or late by so many milliseconds each time."""
