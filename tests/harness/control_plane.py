@@ -13,13 +13,13 @@ import tempfile
 import threading
 import time
 
-from harness import programs
+from harness import processes, programs, scope
 from harness.ports import free_port
 
 def found(name):
     """As tests/interop/build.sh has made it, or as it is installed."""
     built = os.path.join(programs.OFFICIAL, name)
-    return built if programs.is_there(built) else shutil.which(name) or built
+    return shutil.which(built) or shutil.which(name) or built
 
 
 APISERVER, CONTROLLERS, SCHEDULER, KUBECTL = map(found, ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl"))
@@ -27,7 +27,7 @@ TOKEN = "of-this-test-only"
 
 
 def is_built():
-    return all(programs.is_there(program) for program in (APISERVER, CONTROLLERS, SCHEDULER))
+    return all(map(shutil.which, (APISERVER, CONTROLLERS, SCHEDULER, KUBECTL)))
 
 
 class Refused(Exception):
@@ -60,6 +60,8 @@ class ControlPlane:
                                                               "insecure-skip-tls-verify": True}}],
                        "users": [{"name": "u", "user": {"token": TOKEN}}],
                        "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}]}, f)
+        if scope.active:
+            scope.active[-1].callback(self.stop)
 
     def path(self, name):
         return os.path.join(self.folder, name)
@@ -69,9 +71,8 @@ class ControlPlane:
     def run(self, program, *flags):
         name = os.path.basename(program)
         with open(self.path(f"{name}.log"), "ab") as log:
-            self.processes[name] = subprocess.Popen(
-                [program, "--bind-address=127.0.0.1", f"--cert-dir={self.path(name)}", *flags], stdout=log, stderr=log,
-                env=programs.environment())
+            self.processes[name] = processes.Server(
+                [program, "--bind-address=127.0.0.1", f"--cert-dir={self.path(name)}", *flags], log, env=programs.environment())
 
     def start(self, wait=120):
         self.start_server(wait)
@@ -110,7 +111,8 @@ class ControlPlane:
 
     def close(self):
         self.stop()
-        shutil.rmtree(self.folder, ignore_errors=True)
+        if not scope.active:
+            shutil.rmtree(self.folder, ignore_errors=True)
 
     def last_words(self, lines=8):
         words = []
@@ -184,6 +186,7 @@ class Watch:
         self.events, self.wrong, self.over = [], [], False
         self.thread = threading.Thread(target=self.run, daemon=True)
         self.thread.start()
+        scope.active[-1].callback(self.stop)
 
     def run(self):
         while not self.over:
@@ -195,6 +198,8 @@ class Watch:
                     continue
                 for line in answer:
                     self.take(json.loads(line))
+                    if self.over:
+                        return
             except (OSError, http.client.HTTPException, ValueError):
                 time.sleep(0.05)
             finally:
@@ -221,6 +226,7 @@ class Watch:
 
     def stop(self):
         self.over = True
+        self.thread.join()
 
 
 def name(thing):

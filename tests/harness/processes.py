@@ -14,7 +14,8 @@ import threading
 CRASHES = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV, signal.SIGSYS, signal.SIGTRAP)
 STOPS = (signal.SIGINT, signal.SIGKILL, signal.SIGTERM)
 VIOLATION = "ignored invalid input from a peer"  # base/violation.c
-BUG = re.compile(rf"{VIOLATION}|CHECK failed: |(ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+: runtime error: ")
+SHELL_REPORT = rf"^({'|'.join(map(signal.strsignal, CRASHES))})( \(core dumped\))?$"  # a script may ignore its command's status
+BUG = re.compile(rf"{VIOLATION}|{SHELL_REPORT}|CHECK failed: |(ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+: runtime error: ")
 
 problems = []
 unverified = set()

@@ -44,6 +44,18 @@ def wait_for(what, condition, seconds=90, pause=0.02):
     return found
 
 
+def run_steps(steps, *arguments, state=None):
+    """Shows the progress of a long test. state: gives the text to print after a failure, if the logs cannot be kept."""
+    for step in steps:
+        print(time.strftime("%T"), step.__name__, flush=True)
+        try:
+            step(*arguments)
+        except Exception:
+            if state:
+                print(state(), flush=True)
+            raise
+
+
 def skip(why):
     """Declares that a part of the test cannot run here. The test goes on, and is reported as skipped unless it fails."""
     if scope.active:
