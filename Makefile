@@ -31,7 +31,6 @@ SOUND := $(subst -canaries,,$(B))
 # The programs of the plain build stand at build/; those of a variant in its own folder.
 BIN := $(if $(VARIANT),$(B)/bin,build)
 
-PACKAGES := yaml-0.1 libuv libprotobuf-c libnghttp2 zlib libzstd
 WARNINGS := -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Wmissing-prototypes -Wstrict-prototypes -Wvla
 CFLAGS   ?= -O2 -g
 CPPFLAGS += -I. -I$(GEN) -D_GNU_SOURCE $(if $(CHAOS),-DKEDGE_CHAOS)
@@ -182,7 +181,7 @@ $(BIN)/bench/%: $(B)/tests/bench/%.o $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 # There are many unit test programs, and gold links them three times as fast as ld. It has no packed relocations.
 # mold 1.10 is no alternative: with some section sizes it never finishes, or links a program that does not start.
 FAST_LINKER := $(if $(CROSS),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
-$(B)/tests/unit/%: $(B)/tests/unit/%.o $(LIBSIM) $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
+$(B)/tests/unit/%: $(B)/tests/unit/%.o $(B)/tests/support/unit_filter.o $(LIBSIM) $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) -lcmocka $(LDLIBS)
 
 # gcc compiles with sanitizers in half of clang's time, so CI links its objects to libFuzzer (tests/support/fuzz_unguided.c).
@@ -225,20 +224,32 @@ endif
 # --- tests ----------------------------------------------------------------------------------------------------------
 # What a kind of test consists of is found by name, so that adding one changes nothing here (docs/internals/testing.md).
 
-.PHONY: check
-check: ## what a change must pass: unit, e2e, a short simulation, structure and documentation
-	@tests/runners/run-check $(MAKE)
+.PHONY: check check-rest
+check: ## the quick tests: structure, unit tests, end-to-end tests of every subject, a few simulations
+	@tests/runners/run-check quick $(MAKE)
+check-rest: ## what make check leaves out: the other end-to-end tests and simulations, and the docs
+	@tests/runners/run-check rest $(MAKE)
 
 .PHONY: unit
-unit: $(UNIT_BIN) ## unit tests (cmocka); T="kv/apply base": only those whose path begins so
+unit: $(UNIT_BIN) ## unit tests (cmocka); T="kv/apply base": only those whose path starts so; CASE=word: only matching cases
 	@tests/runners/run-unit $(UNIT_BIN)
 
-.PHONY: unit-programs
+.PHONY: unit-programs test-programs
 unit-programs: $(UNIT_BIN)
+test-programs: $(UNIT_BIN) $(SIM_BIN)
 
+# A name in E2E is a file or else a directory, and -NAME leaves it out. Three files are also known by another name.
+e2e_alias = $(patsubst backup_hang,hang,$(patsubst status_page,page,$(1:etcdctl34_cluster=etcdctl34)))
+e2e_path = $(or $(wildcard tests/e2e/*/$(1)_test.py tests/e2e/*/$(call e2e_alias,$(1)).py),$(wildcard tests/e2e/$(1)), \
+    $(error tests/e2e has no test or directory named $(1)))
+E2E_PATHS = $(or $(foreach name,$(filter-out -%,$(E2E)),$(call e2e_path,$(name))),tests/e2e)
+E2E_IGNORED = $(foreach name,$(filter -%,$(E2E)),$(call e2e_path,$(name:-%=%)))
+# The tests mostly wait for elections and timers, so three files run per core.
+E2E_JOBS = -n $(or $(KEDGE_TEST_JOBS),$$((3 * $$(nproc)))) $(if $(filter-out %.py,$(E2E_PATHS)),,--maxprocesses=$(words $(E2E_PATHS)))
 .PHONY: e2e
-e2e: $(PROGRAMS) ## real processes under real clients
-	@KEDGE_BIN=$(BIN) SANITIZE=$(SANITIZE) tests/run-e2e $(strip $(E2E))
+e2e: $(PROGRAMS) ## end-to-end tests (pytest); E2E="lock backup/": only these files and directories; MARKERS=exposed
+	@KEDGE_BIN=$(BIN) PYTHONHASHSEED=1 /usr/bin/pytest $(if $(KEDGE_TEST_VERBOSE),-v -rA,-q) $(E2E_JOBS) -m '$(MARKERS)' \
+	    $(KEDGE_TEST_TIMEOUT:%=--timeout=%) $(E2E_IGNORED:%=--ignore=%) $(E2E_PATHS)
 
 .PHONY: interop
 interop: $(PROGRAMS) $(B)/tests/unit/server/config/print_config ## against the official programs (needs Go 1.26; skipped without)
@@ -334,12 +345,11 @@ $(B)/tidy-quick/%.ok: %.c $(call files,$(LIB_DIRS) cmd chaos tests,*.h) $(GEN_H)
 	@clang-tidy-14 --quiet '--checks=-clang-analyzer-*,clang-diagnostic-*' $< -- $(CPPFLAGS) $(STD) $(WARNINGS) >$@ 2>&1 || \
 	    { cat $@; exit 1; }
 
-docs: all ## run the commands that README.md and docs/ show
+docs: all ## run the commands that the docs show
 	@tests/docs/run_test
-	@tests/docs/run README.md $(call files,docs,*.md)
+	@tests/docs/run README.md CONTRIBUTING.md $(call files,docs,*.md)
 
-# For editors and clang's tools: how each file is compiled.
-build/compile_commands.json: Makefile $(OWN_C)
+build/compile_commands.json: Makefile $(OWN_C) | $(GEN_H) ## how each file is compiled, for editors and clangd
 	@mkdir -p $(@D)
 	@{ echo '['; for f in $(OWN_C); do printf '{"directory": "%s", "file": "%s", "command": "%s"},\n' \
 	    "$(CURDIR)" "$$f" '$(subst ",\",$(CC) $(CPPFLAGS) $(STD) $(WARNINGS) $(CFLAGS)) -c '"$$f"; done | sed '$$s/,$$//'; echo ']'; } >$@
@@ -391,4 +401,4 @@ clean: ## remove build/
 
 .PHONY: help
 help: ## this list
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z0-9_.\/-]+:.*## /{printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)

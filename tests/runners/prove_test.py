@@ -1,17 +1,15 @@
-#!/usr/bin/python3
 """Checks tests/prove with a small table: failures, skips, requirements, time limits, interruptions and uncommitted changes."""
 
 import os
 import shutil
 import signal
 import subprocess
-import sys
-import tempfile
 from pathlib import Path
 
-TESTS = Path(__file__).resolve().parent
-sys.path.insert(0, str(TESTS / "e2e"))
-from harness.tally import check, check_equal, end, scenario, wait_for
+import pytest
+
+from harness.programs import ROOT
+from harness.tally import check, check_equal, wait_for
 
 TABLE = """#!/bin/bash
 [[ $1 = needs-* ]] || echo "$1" >>build/ran
@@ -23,7 +21,7 @@ waits) # good 1m
 fails) # bad 1m
     [ -e build/fixed ] ;;
 skips) # bad 1m
-    [ -e build/fixed ] || echo "skipped a case: no disk" ;;
+    [ -e build/fixed ] || echo "SKIPPED [1] a_test.py:1: no disk" ;;
 counts) # bad 1m
     [ -e build/fixed ] || echo "1 passed, 0 failed, 1 skipped" ;;
 exits) # bad 1m
@@ -61,7 +59,19 @@ def commit():
     subprocess.run("git add -A && git -c user.name=t -c user.email=t@t commit -qm t --allow-empty", shell=True, check=True)
 
 
-def an_interrupted_run_leaves_no_process_and_resumes(number):
+@pytest.fixture(autouse=True)
+def project(directory):
+    os.chdir(directory)
+    subprocess.run("git init -q && mkdir -p build tests/data && echo /build/ >.gitignore", shell=True, check=True)
+    shutil.copy(f"{ROOT}/tests/prove", "tests")
+    Path("tests/data/allowed-skips").write_text("^good first: .*an allowed reason$\n")
+    Path("tests/suites").write_text(TABLE)
+    Path("tests/suites").chmod(0o755)
+    commit()
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
+def test_an_interrupted_run_leaves_no_process_and_resumes(number):
     runner = subprocess.Popen(["tests/prove", "good"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, process_group=0)
     pid = int(wait_for("the second suite", lambda: Path("build/pid").exists() and Path("build/pid").read_text()))
     os.killpg(runner.pid, number)
@@ -75,7 +85,7 @@ def an_interrupted_run_leaves_no_process_and_resumes(number):
     prove("--status", "good", status=1, shows=["0 passed, 2 not passed"])
 
 
-def failures_skips_and_missing_requirements_do_not_pass():
+def test_failures_skips_and_missing_requirements_do_not_pass():
     reasons = ["FAILED fails", "skipped skips", "no disk", "skipped counts", "skipped exits", "missing lacks needs fix", "5 not passed"]
     check_equal("first run", prove("bad", status=1, shows=["fix it; affects lacks start fails"]), ["fails", "skips", "counts", "exits"])
     prove("--status", "bad", status=1, shows=reasons)
@@ -85,14 +95,14 @@ def failures_skips_and_missing_requirements_do_not_pass():
     prove("--status", "fails", status=1, shows=["FAILED fails", "fails.1.log"])
 
 
-def a_suite_has_a_time_limit():
+def test_a_suite_has_a_time_limit():
     prove("first", status=0)
     next(Path("build/prove").glob("*/results")).write_text("first\tpas\0")  # as after a power loss
     prove("hangs", status=1, shows=["exceeded its time limit"])
     prove("--status", "first", "hangs", status=1, shows=["not run first", "FAILED hangs"])
 
 
-def a_changed_tree_records_nothing():
+def test_a_changed_tree_records_nothing():
     prove("undoes", status=0, shows=["no more results are recorded"])
     prove("edits", status=0, shows=["no more results are recorded"])
     prove("first", status=0, shows=["no results are recorded"])
@@ -101,7 +111,7 @@ def a_changed_tree_records_nothing():
     prove("--status", "first", "edits", status=1, shows=["0 passed, 2 not passed"])
 
 
-def a_suite_that_the_machine_can_never_run_is_listed_with_the_reason():
+def test_a_suite_that_the_machine_can_never_run_is_listed_with_the_reason():
     prove("first", "exotic", status=0, shows=["excused exotic needs kernel: not this one", "1 passed, 0 failed, 1 skipped"])
     prove("exotic", status=1)
 
@@ -110,7 +120,7 @@ def head():
     return subprocess.check_output(["git", "rev-parse", "HEAD"], text=True)[:8]
 
 
-def a_later_commit_carries_only_passes_that_still_stand():
+def test_a_later_commit_carries_only_passes_that_still_stand():
     Path("build/fixed").touch()
     prove("first", "fails", "exits", status=0)
     first = head()
@@ -127,23 +137,5 @@ def a_later_commit_carries_only_passes_that_still_stand():
     prove("--status", "first", status=0, shows=[f"passed first at {first}"])
 
 
-def a_quiet_suite_runs_alone():
+def test_a_quiet_suite_runs_alone():
     check_equal("order", prove("calm", status=0), ["busy", "busy ended", "measures"])
-
-
-for test, *arguments in [
-    *((an_interrupted_run_leaves_no_process_and_resumes, number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGKILL)),
-    (failures_skips_and_missing_requirements_do_not_pass,), (a_suite_has_a_time_limit,), (a_changed_tree_records_nothing,),
-    (a_quiet_suite_runs_alone,), (a_suite_that_the_machine_can_never_run_is_listed_with_the_reason,),
-    (a_later_commit_carries_only_passes_that_still_stand,),
-]:
-    with tempfile.TemporaryDirectory() as directory:
-        os.chdir(directory)
-        subprocess.run("git init -q && mkdir -p build tests/data && echo /build/ >.gitignore", shell=True, check=True)
-        shutil.copy(TESTS / "prove", "tests")
-        Path("tests/data/allowed-skips").write_text("^good first: .*an allowed reason$\n")
-        Path("tests/suites").write_text(TABLE)
-        Path("tests/suites").chmod(0o755)
-        commit()
-        scenario(test, *arguments)
-end()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Checks what `./bootstrap check` prints, in a small project with stand-ins for the tests and for apt."""
 
 import contextlib
@@ -7,24 +6,23 @@ import pty
 import re
 import shutil
 import subprocess
-import sys
-import tempfile
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(ROOT / "tests"))
-from harness.tally import check, check_equal, end, scenario, scenarios, wait_for
+import pytest
+
+from harness.programs import ROOT
+from harness.tally import check, check_equal, wait_for
 
 FILES = {
     "Makefile": "all: build/obj/one.o build/obj/two.o\n"
                 "build/obj/%.o: %.c\n\t@mkdir -p $(@D)\n\tgcc -c $< -o $@\n"
-                "unit: build/obj/test.o\n"
+                "test-programs:\nunit: build/obj/test.o\n"
                 "unit e2e structure docs sim: all\n\t@sh $@.sh\n",
     "one.c": "int one;\n",
     "two.c": "int two;\n",
     "test.c": "int test;\n",
     "unit.sh": "echo 'unit: 7 passed, 0 failed, 0 skipped'\n",
-    "e2e.sh": "echo 'passed a_test.py (1 s): 5 passed, 0 failed'; echo 'e2e: 5 passed, 0 failed, 0 skipped'\n",
+    "e2e.sh": "echo 'passed a_test.py'; echo '5 passed in 61.20s (0:01:01)'\n",
     "structure.sh": "echo 'structure: 12 files, 0 findings'; echo 'links: 3 pages, 0 findings'\n",
     "docs.sh": "echo 'docs/run_test: 9 passed, 0 failed'; echo 'docs: 4 passed, 0 failed'\n",
     "sim.sh": "echo 'sim: 6 saved seeds passed'; echo 'sim: 20 seeds, 1 s of CPU'; echo 'matrix: 10 cells, 0 failed'\n",
@@ -34,14 +32,28 @@ FILES = {
 }
 PASSED = """check: logs in build/check
 passed build N s 2 files compiled
-passed unit N s 7 passed, 0 failed, 0 skipped
-passed e2e N s 5 passed, 0 failed, 0 skipped
 passed structure N s 12 files, 0 findings
-passed docs N s 4 passed, 0 failed
-passed sim N s 6 saved seeds, 30 other runs
-check: 6 passed, 0 failed
+passed unit N s 7 passed, 0 failed, 0 skipped
+passed e2e N s 5 passed
+passed sim N s 36 runs
+Not included:
+    make check-rest the other end-to-end tests and simulations, and the commands in the docs
+    .ci/run also linters, sanitizers, fuzzing and comparisons with etcd (needs Go 1.26)
+check: 5 passed, 0 failed
 """
 WAITS = "echo $$ >pid; echo half way; until [ -e go ]; do sleep 0.05; done\n"
+
+
+@pytest.fixture(autouse=True)
+def project(directory):
+    os.chdir(directory)
+    for name in ("bin", "tests/runners"):
+        os.makedirs(name)
+    for name in ("bootstrap", "tests/runners/run-check"):
+        shutil.copy(f"{ROOT}/{name}", name)
+    for name, text in FILES.items():
+        Path(name).write_text(text)
+        Path(name).chmod(0o755)
 
 
 def start(output=subprocess.PIPE, **variables):
@@ -64,10 +76,9 @@ def test_a_run_that_passes_has_one_line_for_each_step():
 
 
 def test_a_failed_step_shows_its_output_and_the_others_run():
-    Path("e2e.sh").write_text(r"printf 'passed a_test.py\nFAILED b_test.py\n\377 why\ne2e: 1 passed, 1 failed\n'; exit 1")
-    output = finish(start(), 1, ["FAILED e2e N s 1 passed, 1 failed\n    FAILED b_test.py\n", " why\n", "passed sim"],
-                    ["a_test", "gcc"])
-    check_equal("the last line", output.splitlines()[-1], "check: 5 passed, 1 failed")
+    Path("e2e.sh").write_text(r"printf 'FAILED b_test.py\n\377 why\n1 failed, 1 passed in 2.00s\n'; exit 1")
+    output = finish(start(), 1, ["FAILED e2e N s 1 failed, 1 passed\n    FAILED b_test.py\n", " why\n", "passed sim"], ["gcc"])
+    check_equal("the last line", output.splitlines()[-1], "check: 4 passed, 1 failed")
 
 
 def test_only_the_compiler_command_that_fails_is_shown():
@@ -76,18 +87,22 @@ def test_only_the_compiler_command_that_fails_is_shown():
                         "check: 0 passed, 1 failed"], ["one.c", "FAILED unit"])
     Path("two.c").rename("test.c")
     Path("two.c").write_text(FILES["two.c"])
-    finish(start(), 1, ["FAILED unit N s\n", "gcc -c test.c -o build/obj/test.o", "check: 5 passed, 1 failed"], ["two.c"])
+    finish(start(), 1, ["FAILED unit N s\n", "gcc -c test.c -o build/obj/test.o", "check: 4 passed, 1 failed"], ["two.c"])
 
 
-def test_skips_are_shown():
-    skips = ["skipped a_test: a case", "skipped b_test.py: no disk", "1 skipped (no Go)", "SKIP: no etcd"]
-    Path("docs.sh").write_text("".join(f"echo '{line}'\n" for line in skips))
-    finish(start(), 0, [f"    {line}\n" for line in skips])
+def test_skips_are_counted():
+    Path("e2e.sh").write_text("echo 'SKIPPED [2] a_test.py:1: no disk'; echo '1 passed, 2 skipped in 2.00s'")
+    finish(start(), 0, ["1 passed, 2 skipped\n    build/check/e2e.log lists the skips\n"])
+
+
+def test_the_second_tier_runs_the_rest():
+    rest = subprocess.Popen(["tests/runners/run-check", "rest"], stdout=subprocess.PIPE, text=True, env={"PATH": os.defpath})
+    finish(rest, 0, ["passed e2e", "passed docs N s 4 passed", "passed sim"], ["unit", "Not included"])
 
 
 def test_verbose_shows_everything():
     Path("missing").write_text("")
-    finish(start(KEDGE_TEST_VERBOSE="1"), 0, ["chatter", "passed a_test.py", "docs/run_test: 9 passed", "passed docs N s 4 passed"])
+    finish(start(KEDGE_TEST_VERBOSE="1"), 0, ["chatter", "passed a_test.py", "links: 3 pages", "passed e2e N s 5 passed"])
 
 
 def test_apt_is_shown_only_if_it_fails():
@@ -124,19 +139,5 @@ def test_an_interrupted_run_names_its_step_and_stops_it():
         wait_for("the step", lambda: Path("pid").exists() and "half way" in Path("build/check/e2e.log").read_text())
     finally:
         process.terminate()
-    finish(process, 1, ["half way", "interrupted during e2e"], ["passed structure"])
+    finish(process, 1, ["half way", "interrupted during e2e"], ["passed sim"])
     check(not Path("/proc", Path("pid").read_text().strip()).exists(), "the step still runs")
-
-
-for test in scenarios(globals()):
-    with tempfile.TemporaryDirectory() as directory:
-        os.chdir(directory)
-        for name in ("bin", "tests"):
-            os.mkdir(name)
-        for name in ("bootstrap", "tests/runners/run-check", "tests/prove"):
-            shutil.copy(ROOT / name, name)
-        for name, text in FILES.items():
-            Path(name).write_text(text)
-            Path(name).chmod(0o755)
-        scenario(test)
-end()
