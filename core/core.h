@@ -16,7 +16,7 @@
 
 #include "base/containers/heap.h"
 #include "core/job.h"
-#include "core/self_heal.h"
+#include "core/repair/self_heal.h"
 #include "core/takeover.h"
 #include "core/times.h"
 #include "kv/cluster/lineage.h"
@@ -432,7 +432,7 @@ enum core_event_kind {
     CORE_EVENT_COMPACTION_SAME,     /* count, own */
     CORE_EVENT_COMPACTION_SKIPPED,  /* count, own: some members could not be compared */
     CORE_EVENT_COMPACTION_DIFFERS,  /* member, own, other; quorum: a majority agrees on one hash */
-    /* Self-repair (core/repair.h) */
+    /* Self-repair (core/repair/repair.h) */
     CORE_EVENT_FOUNDER_CHECKED,   /* member: the peer that was asked; error: it did not respond */
     CORE_EVENT_REPLACE_REFUSED,   /* member, reason */
     CORE_EVENT_REPLACE_REMOVED,   /* member */

@@ -37,7 +37,7 @@ struct core_save {
     struct raft_save save;
 };
 
-/* A repair of the WAL in place (core/wal_repair.h). */
+/* A repair of the WAL in place (core/repair/wal_repair.h). */
 struct core_wal_repair {
     uint64_t member_id;
     int64_t found_ms, now_ms; /* wall clock */
@@ -150,7 +150,7 @@ struct core_peer_call {
 /* Corruption or data loss that a running member cannot repair in place. */
 enum core_damage {
     CORE_DAMAGE_LOG,          /* entries that apply needs cannot be read */
-    CORE_DAMAGE_DATABASE,     /* the host reported corruption, and a restart is safe now (core/restart.h) */
+    CORE_DAMAGE_DATABASE,     /* the host reported corruption, and a restart is safe now (core/repair/restart.h) */
     CORE_DAMAGE_HASH,         /* the hash differs from that of a majority that agrees */
     CORE_DAMAGE_DIVERGED,     /* this member has committed entries that the other members do not have */
     CORE_DAMAGE_LOST_ENTRIES, /* a peer knows of acknowledged entries that the log lacks */

@@ -1,9 +1,9 @@
-/* The state and the internal functions of core/repair*.c. */
+/* The state and the internal functions of core/repair/repair*.c. */
 #ifndef CORE_REPAIR_IMPL_H
 #define CORE_REPAIR_IMPL_H
 
 #include "core/parts_impl.h"
-#include "core/repair.h"
+#include "core/repair/repair.h"
 
 #define REPAIR_PEERS 32
 

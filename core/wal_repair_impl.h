@@ -1,4 +1,4 @@
-/* The core's side of repairing the WAL in place (core/wal_repair.h). */
+/* The core's side of repairing the WAL in place (core/repair/wal_repair.h). */
 #ifndef CORE_WAL_REPAIR_IMPL_H
 #define CORE_WAL_REPAIR_IMPL_H
 

@@ -5,7 +5,7 @@
 #include "base/os/clock.h"
 #include "base/random.h"
 #include "core/member/assemble.h"
-#include "core/repair.h"
+#include "core/repair/repair.h"
 #include "grpc/service/services.h"
 #include "server/fd_limits.h"
 #include "server/migrate/convert.h"

@@ -6,9 +6,9 @@
 #include "core/member/assemble.h"
 #include "core/member/backend_jobs.h"
 #include "core/member/checkpoint.h"
-#include "core/repair.h"
-#include "core/restart.h"
-#include "core/wal_repair.h"
+#include "core/repair/repair.h"
+#include "core/repair/restart.h"
+#include "core/repair/wal_repair.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>

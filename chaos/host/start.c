@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "core/repair.h"
+#include "core/repair/repair.h"
 #include <inttypes.h>
 
 enum { RETRY_MS = 1000, ALLOCATION_BYTES = 8192 };

@@ -2,7 +2,7 @@
 #include "chaos/matrix/matrix_impl.h"
 
 #include "base/budget.h"
-#include "core/restart.h"
+#include "core/repair/restart.h"
 
 enum {
     LATENCY_MS = 1,

@@ -5,7 +5,7 @@
 #include "chaos/matrix/matrix_impl.h"
 
 #include "core/health/histories.h"
-#include "core/restart.h"
+#include "core/repair/restart.h"
 
 enum { ROUNDS_MAX = 40, IDLE_ROUNDS_MAX = 12, ROUNDS_WITH_FAULTS = 3, DIFFERENCES_MAX = 4 };
 

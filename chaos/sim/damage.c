@@ -2,7 +2,7 @@
  * faults, interrupts the repair with more of them, and then waits in calm for the outcome. The last episode may damage
  * more than can be repaired. */
 #include "chaos/sim/sim_impl.h"
-#include "core/restart.h"
+#include "core/repair/restart.h"
 #include "kv/cluster/provenance.h"
 #include "tests/support/memory_fs.h"
 

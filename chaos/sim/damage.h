@@ -11,7 +11,7 @@
 
 #include "chaos/sim/sim.h"
 #include "chaos/sim/table.h"
-#include "core/repair.h"
+#include "core/repair/repair.h"
 #include "core/start/start.h"
 
 struct sim;

@@ -5,7 +5,7 @@
 #include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"
 #include "core/lease_batch.h"
-#include "core/repair_service.h"
+#include "core/repair/repair_service.h"
 #include "kv/lease.pb-c.h"
 #include <stdlib.h>
 

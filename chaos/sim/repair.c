@@ -3,8 +3,8 @@
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
 #include "chaos/sim/snapshot.h"
-#include "core/restart.h"
-#include "core/wal_repair.h"
+#include "core/repair/restart.h"
+#include "core/repair/wal_repair.h"
 #include "tests/support/memory_fs.h"
 #include <errno.h>
 #include <inttypes.h>

@@ -16,7 +16,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "core/backup/backlog.h"
-#include "core/wal_repair.h"
+#include "core/repair/wal_repair.h"
 #include "snapshot/backup/backup_archive.h"
 #include <stdio.h>
 #include <stdlib.h>

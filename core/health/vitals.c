@@ -5,8 +5,8 @@
 #include "core/cluster_version.h"
 #include "core/fence.h"
 #include "core/health/diagnosis.h"
-#include "core/repair.h"
-#include "core/restart.h"
+#include "core/repair/repair.h"
+#include "core/repair/restart.h"
 #include "kv/usage/volume.h"
 #include "raft/raft.h"
 #include <inttypes.h>

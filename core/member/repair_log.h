@@ -13,7 +13,7 @@
 #define CORE_MEMBER_REPAIR_LOG_H
 
 #include "core/job.h"
-#include "core/repair.h"
+#include "core/repair/repair.h"
 #include "raft/wal/wal_fs.h"
 
 #define REPAIR_LIMIT 3 /* repairs that may begin within the window */

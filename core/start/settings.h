@@ -4,7 +4,7 @@
 
 #include "base/text/url.h"
 #include "core/member/repair_log.h"
-#include "core/self_heal.h"
+#include "core/repair/self_heal.h"
 #include "raft/wal/wal.h"
 
 struct start_member {

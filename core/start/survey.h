@@ -3,7 +3,7 @@
 #ifndef CORE_START_SURVEY_H
 #define CORE_START_SURVEY_H
 
-#include "core/repair_service.h"
+#include "core/repair/repair_service.h"
 #include "core/start/settings.h"
 #include "kv/kv.h"
 

@@ -3,7 +3,7 @@
 
 #include "base/error.h"
 #include "base/pb/pb.h"
-#include "core/repair_service.h"
+#include "core/repair/repair_service.h"
 #include "grpc/gateway/json.h"
 #include <stdlib.h>
 

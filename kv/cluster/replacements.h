@@ -1,4 +1,4 @@
-/* Unfinished replacements, in which a repair (core/repair.h) removes a member in order to add it again. They
+/* Unfinished replacements, in which a repair (core/repair/repair.h) removes a member in order to add it again. They
  * distinguish such a removal from an operator's, which is final.
  *
  * The removal's ConfChange has KV_REPLACEMENT_CONTEXT, which etcd and older releases ignore. A member that applies it

@@ -6,7 +6,7 @@
 #include "base/arena.h"
 #include "base/log.h"
 #include "base/text/url.h"
-#include "core/self_heal.h"
+#include "core/repair/self_heal.h"
 #include "server/config/feature_gates.h"
 
 struct string_list {

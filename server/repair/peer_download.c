@@ -9,7 +9,7 @@
 #include "base/os/write_all.h"
 #include "base/os/writeback.h"
 #include "base/text/human.h"
-#include "core/restart.h"
+#include "core/repair/restart.h"
 #include "server/storage/generation.h"
 #include "server/storage/wal_settings.h"
 #include <errno.h>

@@ -1,13 +1,13 @@
-/* The HTTP handlers for repair requests. core/repair_service.h makes the decisions. */
+/* The HTTP handlers for repair requests. core/repair/repair_service.h makes the decisions. */
 #include "server/repair/peer_service.h"
 
 #include "base/error.h"
 #include "base/log.h"
 #include "base/text/json_value.h"
 #include "core/health/vitals.h"
-#include "core/repair.h"
-#include "core/repair_service.h"
-#include "core/restart.h"
+#include "core/repair/repair.h"
+#include "core/repair/repair_service.h"
+#include "core/repair/restart.h"
 #include "server/cluster/peers.h"
 #include "server/repair/peer_protocol.h"
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* Log messages for the decisions of the core's self-repair (core/repair.h). */
+/* Log messages for the decisions of the core's self-repair (core/repair/repair.h). */
 #ifndef SERVER_REPORT_LOG_REPAIR_H
 #define SERVER_REPORT_LOG_REPAIR_H
 

@@ -2,8 +2,8 @@
 
 #include "base/log.h"
 #include "base/os/dir.h"
-#include "core/repair.h"
-#include "core/wal_repair.h"
+#include "core/repair/repair.h"
+#include "core/repair/wal_repair.h"
 #include "server/repair/restart.h"
 #include <fcntl.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #ifndef SERVER_SCRUB_SCRUB_H
 #define SERVER_SCRUB_SCRUB_H
 
-#include "core/restart.h"
+#include "core/repair/restart.h"
 #include "grpc/metrics/metrics_endpoint.h"
 #include "grpc/service/services.h"
 #include "server/member.h"

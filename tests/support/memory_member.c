@@ -1,7 +1,7 @@
 #include "tests/support/memory_member.h"
 
 #include "base/check.h"
-#include "core/restart.h"
+#include "core/repair/restart.h"
 #include "kv/cluster/members_json.h"
 #include "kv/cluster/provenance.h"
 #include "raft/wal/wal_salvage.h"

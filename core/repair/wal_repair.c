@@ -1,6 +1,6 @@
 /* Decides when a running member repairs its WAL. The repair is a checkpoint that replaces the log instead of appending
  * to it (core/member/checkpoint.c). */
-#include "core/wal_repair.h"
+#include "core/repair/wal_repair.h"
 #include "core/core_impl.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/hash128.h"
 #include "base/text/json_field.h"
-#include "core/repair_service.h"
+#include "core/repair/repair_service.h"
 #include "kv/auth/auth.h"
 #include "kv/cluster/provenance.h"
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* Checks who sends a repair request, and whether this member may serve it. */
-#include "core/repair_service.h"
+#include "core/repair/repair_service.h"
 
 #include "core/core_impl.h"
 #include "kv/cluster/replacements.h"

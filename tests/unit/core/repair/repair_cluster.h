@@ -1,12 +1,12 @@
 /* The cluster of the self-repair tests. It records what its members report. Each test program has its own copy. */
-#ifndef TESTS_UNIT_CORE_REPAIR_CLUSTER_H
-#define TESTS_UNIT_CORE_REPAIR_CLUSTER_H
+#ifndef TESTS_UNIT_CORE_REPAIR_REPAIR_CLUSTER_H
+#define TESTS_UNIT_CORE_REPAIR_REPAIR_CLUSTER_H
 
 #include "core/health/diagnosis.h"
 #include "core/health/vitals.h"
 #include "core/member/history_file.h"
-#include "core/repair.h"
-#include "core/repair_service.h"
+#include "core/repair/repair.h"
+#include "core/repair/repair_service.h"
 #include "kv/cluster/members_json.h"
 #include "kv/cluster/provenance.h"
 #include "raft/codec.h"

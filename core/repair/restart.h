@@ -6,8 +6,8 @@
  * sees the other's claim, and the one with the higher ID withdraws.
  *
  * Thread: the core's. The pure functions may be called on any thread. */
-#ifndef CORE_RESTART_H
-#define CORE_RESTART_H
+#ifndef CORE_REPAIR_RESTART_H
+#define CORE_REPAIR_RESTART_H
 
 #include "core/core.h"
 

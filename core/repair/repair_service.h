@@ -2,8 +2,8 @@
  * response to a hash request. The server adds HTTP; the simulators call these functions directly.
  *
  * Thread: the core's. */
-#ifndef CORE_REPAIR_SERVICE_H
-#define CORE_REPAIR_SERVICE_H
+#ifndef CORE_REPAIR_REPAIR_SERVICE_H
+#define CORE_REPAIR_REPAIR_SERVICE_H
 
 #include "core/core.h"
 

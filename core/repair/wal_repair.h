@@ -1,7 +1,7 @@
 /* Repairs the WAL of a running member in place. The member knows its term and vote, so it only has to wait until its
  * database has durably applied every entry that the damage may affect. It then starts a new log at that position. */
-#ifndef CORE_WAL_REPAIR_H
-#define CORE_WAL_REPAIR_H
+#ifndef CORE_REPAIR_WAL_REPAIR_H
+#define CORE_REPAIR_WAL_REPAIR_H
 
 #include "core/core.h"
 

@@ -1,6 +1,6 @@
-/* Hash comparisons in a running cluster (core/repair.h): evidence, the source of a repair, and rebuilt databases. */
+/* Hash comparisons in a running cluster (core/repair/repair.h): evidence, the source of a repair, and rebuilt databases. */
 /* Only in make prove with the thread sanitizer: it takes too long in that build. */
-#include "tests/unit/core/repair_cluster.h"
+#include "tests/unit/core/repair/repair_cluster.h"
 
 /* --- hashes ------------------------------------------------------------------------------------------------------- */
 

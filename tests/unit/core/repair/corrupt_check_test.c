@@ -1,4 +1,4 @@
-/* The leader compares members' data (core/corrupt_check.c), and nobody is accused who holds the same. */
+/* The leader compares members' data (core/repair/corrupt_check.c), and nobody is accused who holds the same. */
 /* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/support/cluster_fixture.h"
 

@@ -1,6 +1,6 @@
-/* When a member with a corrupt database restarts (core/restart.h). */
-#include "core/repair.h"
-#include "core/restart.h"
+/* When a member with a corrupt database restarts (core/repair/restart.h). */
+#include "core/repair/repair.h"
+#include "core/repair/restart.h"
 #include "tests/support/cluster_fixture.h"
 
 #include <setjmp.h>

@@ -1,4 +1,4 @@
-#include "core/restart.h"
+#include "core/repair/restart.h"
 #include "core/core_impl.h"
 
 #include "base/canary.h"

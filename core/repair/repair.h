@@ -15,8 +15,8 @@
  * For this, core_env.peer_call must serve GET /members, and also GET /members/hashkv unless self_heal is off.
  *
  * Thread: the core's. */
-#ifndef CORE_REPAIR_H
-#define CORE_REPAIR_H
+#ifndef CORE_REPAIR_REPAIR_H
+#define CORE_REPAIR_REPAIR_H
 
 #include "core/core.h"
 

@@ -1,6 +1,6 @@
-/* Self-repair in a running cluster (core/repair.h): lost entries, replacement and self-promotion. */
+/* Self-repair in a running cluster (core/repair/repair.h): lost entries, replacement and self-promotion. */
 /* Only in make prove with the thread sanitizer: it takes too long in that build. */
-#include "tests/unit/core/repair_cluster.h"
+#include "tests/unit/core/repair/repair_cluster.h"
 
 /* --- lost entries ------------------------------------------------------------------------------------------------- */
 

@@ -1,6 +1,6 @@
 /* The values of --self-heal. Each mode includes the repairs of the one before it. */
-#ifndef CORE_SELF_HEAL_H
-#define CORE_SELF_HEAL_H
+#ifndef CORE_REPAIR_SELF_HEAL_H
+#define CORE_REPAIR_SELF_HEAL_H
 
 enum self_heal {
     SELF_HEAL_OFF,     /* the member exits when it finds corruption */

@@ -1,7 +1,7 @@
 /* A running member repairs its WAL in place. */
 #include "base/error.h"
 #include "core/member/repair_log.h"
-#include "core/wal_repair.h"
+#include "core/repair/wal_repair.h"
 #include "tests/support/cluster_fixture.h"
 #include "tests/support/memory_fs.h"
 #include <errno.h>
