@@ -6,7 +6,7 @@
 #include "base/error.h"
 #include "base/random.h"
 #include "base/version.h"
-#include "core/member/history.h"
+#include "core/member/wal_match.h"
 #include "server/repair/restart.h"
 #include "server/startup/refuse.h"
 #include "server/storage/index_cache_file.h"
@@ -140,12 +140,12 @@ void member_set_generation(struct member *member)
 }
 
 struct received_snapshots {
-    struct history_snapshots snapshots;
+    struct wal_match_snapshots snapshots;
     struct member *member;
     struct generation built;
 };
 
-static int build_snapshot(struct history_snapshots *snapshots, struct core_install *install)
+static int build_snapshot(struct wal_match_snapshots *snapshots, struct core_install *install)
 {
     struct received_snapshots *received = container_of(snapshots, struct received_snapshots, snapshots);
     struct member *member = received->member;
@@ -169,7 +169,7 @@ static int build_snapshot(struct history_snapshots *snapshots, struct core_insta
     return error;
 }
 
-static int place_snapshot(struct history_snapshots *snapshots, const struct core_install *install)
+static int place_snapshot(struct wal_match_snapshots *snapshots, const struct core_install *install)
 {
     struct received_snapshots *received = container_of(snapshots, struct received_snapshots, snapshots);
     struct member *member = received->member;
@@ -184,6 +184,6 @@ void member_take_snapshot(struct member *member, const struct wal_contents *log)
 {
     struct received_snapshots received = {.snapshots = {.build = build_snapshot, .place = place_snapshot},
                                           .member = member};
-    CHECK(history_take_snapshot(&member->kv, log, &received.snapshots) == 0);
+    CHECK(wal_match_take_snapshot(&member->kv, log, &received.snapshots) == 0);
     member->backend = kv_backend(member->kv);
 }

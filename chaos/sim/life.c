@@ -4,7 +4,7 @@
 #include "chaos/sim/sim_impl.h"
 #include "chaos/sim/snapshot.h"
 #include "core/member/assemble.h"
-#include "core/member/history.h"
+#include "core/member/wal_match.h"
 #include "tests/support/memory_fs.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -94,17 +94,17 @@ struct kv_config sim_kv_config(const struct sim_member *m)
 }
 
 struct received_snapshots {
-    struct history_snapshots snapshots;
+    struct wal_match_snapshots snapshots;
     struct sim_member *member;
 };
 
-static int build_snapshot(struct history_snapshots *snapshots, struct core_install *install)
+static int build_snapshot(struct wal_match_snapshots *snapshots, struct core_install *install)
 {
     return sim_snapshot_build(container_of(snapshots, struct received_snapshots, snapshots)->member, install->at,
                               &install->kv);
 }
 
-static int place_snapshot(struct history_snapshots *snapshots, const struct core_install *install)
+static int place_snapshot(struct wal_match_snapshots *snapshots, const struct core_install *install)
 {
     sim_snapshot_place(container_of(snapshots, struct received_snapshots, snapshots)->member, install->at);
     return 0;
@@ -126,7 +126,7 @@ int sim_life_open_backend(struct sim_member *m, uint64_t id)
 int sim_life_take_snapshot(struct sim_member *m, const struct wal_contents *log)
 {
     struct received_snapshots received = {.snapshots = {.build = build_snapshot, .place = place_snapshot}, .member = m};
-    const int error = history_take_snapshot(&m->kv, log, &received.snapshots);
+    const int error = wal_match_take_snapshot(&m->kv, log, &received.snapshots);
     m->backend = kv_backend(m->kv);
     return error;
 }

@@ -6,8 +6,8 @@
 #include "base/text/shell.h"
 #include "cmd/kedgeutl/data.h"
 #include "cmd/kedgeutl/init_config.h"
-#include "core/member/history.h"
 #include "core/member/replay.h"
+#include "core/member/wal_match.h"
 #include "kv/recovery/backend_meta.h"
 #include "raft/wal/wal_salvage.h"
 #include "server/migrate/etcd_readable_file.h"
@@ -189,9 +189,9 @@ static bool is_one_history(const struct reading *r, const struct replay *replay)
 {
     const struct wal_contents contents = {
         .snapshot = r->wal.snapshot, .first_index = r->wal.first_index, .last_index = r->wal.last_index};
-    enum history history = history_check(replay_kv(replay), &contents, r->wal.log);
+    enum wal_match match = wal_match_check(replay_kv(replay), &contents, r->wal.log);
     bool term_is_lost = wal_salvage_term(&r->wal, r->index) == 0;
-    return history == HISTORY_ONE || (history == HISTORY_OTHER_TERM && term_is_lost);
+    return match == WAL_MATCH_OK || (match == WAL_MATCH_OTHER_TERM && term_is_lost);
 }
 
 static int apply_entry(void *replay, const struct raft_entry *entry)

@@ -7,7 +7,7 @@
 #include "kv/watch/watch.h"
 #include "raft/wal/wal.h"
 
-/* The parts and settings of a member. The backend and the WAL must share one history (core/member/history.h). */
+/* The parts and settings of a member. The backend and the WAL must match (core/member/wal_match.h). */
 struct assembly {
     struct wal *wal; /* open, and not yet used by another thread */
     const struct wal_contents *log;

@@ -10,7 +10,7 @@
 #ifndef CORE_START_DECIDE_H
 #define CORE_START_DECIDE_H
 
-#include "core/member/history.h"
+#include "core/member/wal_match.h"
 #include "core/start/survey.h"
 
 /* --- facts -------------------------------------------------------------------------------------------------------- */
@@ -45,7 +45,7 @@ struct start_files {
     unsigned marks; /* enum repair_mark */
     enum start_damage damage;
     enum start_mixup mixup;
-    enum history agreement;
+    enum wal_match agreement;
 
     /* 0 = unknown. */
     struct wal_metadata self, stored; /* self: the IDs in the WAL; stored: those in the database */

@@ -184,18 +184,18 @@ static void compare_positions(struct start *start)
     if (start->salvaged) {
         files->gap_covered = covers_gap(start);
     } else {
-        files->agreement = history_check(start->kv, &start->contents, start->wal);
+        files->agreement = wal_match_check(start->kv, &start->contents, start->wal);
         files->snapshot_pending = start->contents.snapshot.index > applied && !start->snapshot_tried;
     }
     if (last < applied) {
         found(start, START_WAL_OLD,
               mem_printf("the WAL ends at index %" PRIu64 ", but the database has applied index %" PRIu64, last,
                          applied));
-    } else if (files->agreement == HISTORY_LOG_BEGINS_ABOVE) {
+    } else if (files->agreement == WAL_MATCH_LOG_BEGINS_ABOVE) {
         found(start, START_BACKEND_OLD,
               mem_printf("the WAL starts at index %" PRIu64 ", but the database has applied only index %" PRIu64,
                          start->contents.first_index, applied));
-    } else if (files->agreement != HISTORY_ONE && files->mixup == START_NO_MIXUP) {
+    } else if (files->agreement != WAL_MATCH_OK && files->mixup == START_NO_MIXUP) {
         files->mixup = START_OTHER_HISTORY;
     }
 }

@@ -237,7 +237,7 @@ static enum start_result resume(struct start *start)
     const struct start_settings *settings = &start->settings;
     unsigned done = REPAIR_MARK_JOINING | REPAIR_MARK_ASKED | REPAIR_MARK_CONFLICT | REPAIR_MARK_RECONSIDER;
     done |= settings->force_new_cluster ? 0 : REPAIR_MARK_FORCED;
-    CHECK(start->wal != NULL && start->facts.files.agreement == HISTORY_ONE);
+    CHECK(start->wal != NULL && start->facts.files.agreement == WAL_MATCH_OK);
     CHECK(start->facts.files.mixup == START_NO_MIXUP &&
           (start->facts.files.damage == START_INTACT || start->facts.files.damage == START_OUTCAST));
     int error = open_for_writing(start);

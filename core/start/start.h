@@ -28,7 +28,7 @@ struct start_host {
     void (*close_backend)(struct start *start);
     /* Converts etcd's database; needed only if open_store can find one. start->contents describes the WAL. */
     int (*convert)(struct start *start, char **reason);
-    /* Calls history_take_snapshot with start->contents. *kv is the open database, before and after. */
+    /* Calls wal_match_take_snapshot with start->contents. *kv is the open database, before and after. */
     int (*take_snapshot)(struct start *start, struct kv **kv, char **reason);
     /* Optional. Whether there is an older copy of the database for etcd, from which the WAL continues. */
     bool (*has_spare)(struct start *start);

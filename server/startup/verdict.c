@@ -13,14 +13,14 @@
 static const struct {
     const char *problem, *fix;
 } disagreements[] = {
-    [HISTORY_OTHER_RESTORE] =
+    [WAL_MATCH_OTHER_RESTORE] =
         {"the database was restored from a backup, but the write-ahead log is not from the same restore",
          "use the whole directory that the restore created, including its WAL"},
-    [HISTORY_OTHER_TERM] = {"the write-ahead log and the database disagree about the term of the last applied entry",
-                            "use a database and a WAL from the same point in time"},
-    [HISTORY_OTHER_ENTRY] = {"the write-ahead log and the database disagree about an entry: they come from "
-                             "different histories of this member",
-                             "use a database and a WAL from the same point in time"},
+    [WAL_MATCH_OTHER_TERM] = {"the write-ahead log and the database disagree about the term of the last applied entry",
+                              "use a database and a WAL from the same point in time"},
+    [WAL_MATCH_OTHER_ENTRY] = {"the write-ahead log and the database disagree about an entry: they come from "
+                               "different histories of this member",
+                               "use a database and a WAL from the same point in time"},
 };
 
 /* --- what is wrong ------------------------------------------------------------------------------------------------ */

@@ -4,7 +4,7 @@
 #include "core/member/assemble.h"
 #include "core/member/backend_jobs.h"
 #include "core/member/checkpoint.h"
-#include "core/member/history.h"
+#include "core/member/wal_match.h"
 #include "tests/support/memory_fs.h"
 #include <stdlib.h>
 
@@ -197,7 +197,7 @@ static void put_together(struct core_fixture *bed)
     struct assembled parts;
     open_log(bed, &contents);
     CHECK(kv_open(&settings, bed->backend, &bed->kv, NULL) == 0);
-    CHECK(history_check(bed->kv, &contents, bed->log.wal) == HISTORY_ONE);
+    CHECK(wal_match_check(bed->kv, &contents, bed->log.wal) == WAL_MATCH_OK);
     bed->config.member_id = own_id(bed);
     bed->config.cluster_id = CLUSTER;
     bed->config.name = "one";

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "core/member/assemble.h"
-#include "core/member/history.h"
+#include "core/member/wal_match.h"
 #include "server/member.h"
 #include "server/startup/bootstrap.h"
 #include "snapshot/install.h"
@@ -137,8 +137,8 @@ void __wrap_engine_close(struct engine *engine)
     __real_engine_close(engine);
     CHECK(wal_open(&settings, &assembly.wal, &log, &reason) == 0, "%s", reason);
     CHECK(kv_open(&(struct kv_config){.member_id = member->id}, backend, &assembly.kv, &reason) == 0, "%s", reason);
-    const enum history history = history_check(assembly.kv, &log, assembly.wal);
-    CHECK(history == HISTORY_ONE, "history %d", (int)history);
+    const enum wal_match match = wal_match_check(assembly.kv, &log, assembly.wal);
+    CHECK(match == WAL_MATCH_OK, "mismatch %d", (int)match);
     CHECK(assemble(&assembly, &parts, &reason) == 0, "%s", reason);
     core_free(parts.core);
     watch_hub_free(parts.hub);

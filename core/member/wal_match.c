@@ -1,5 +1,5 @@
 /* Compares the backend's applied position with the WAL at startup. */
-#include "core/member/history.h"
+#include "core/member/wal_match.h"
 
 #include "base/check.h"
 #include "base/error.h"
@@ -41,36 +41,36 @@ static bool has_applied_entry(struct backend_read *read, const struct wal_conten
     return same;
 }
 
-static enum history compare(const struct kv *kv, struct backend_read *read, const struct wal_contents *log,
-                            struct wal *wal)
+static enum wal_match compare(const struct kv *kv, struct backend_read *read, const struct wal_contents *log,
+                              struct wal *wal)
 {
     const struct kv_stats stats = kv_stats(kv);
     const uint64_t applied = stats.applied_index;
     if (log->first_index > applied + 1) {
-        return HISTORY_LOG_BEGINS_ABOVE;
+        return WAL_MATCH_LOG_BEGINS_ABOVE;
     }
     if (log->last_index < applied) {
-        return HISTORY_LOG_ENDS_BELOW;
+        return WAL_MATCH_LOG_ENDS_BELOW;
     }
     if (is_restored_beside_other_log(kv, &stats, read, log)) {
-        return HISTORY_OTHER_RESTORE;
+        return WAL_MATCH_OTHER_RESTORE;
     }
     if (applied > 0 && stats.applied_term != 0 && wal_term(wal, applied) != stats.applied_term) {
-        return HISTORY_OTHER_TERM;
+        return WAL_MATCH_OTHER_TERM;
     }
-    return has_applied_entry(read, log, wal) ? HISTORY_ONE : HISTORY_OTHER_ENTRY;
+    return has_applied_entry(read, log, wal) ? WAL_MATCH_OK : WAL_MATCH_OTHER_ENTRY;
 }
 
-enum history history_check(const struct kv *kv, const struct wal_contents *log, struct wal *wal)
+enum wal_match wal_match_check(const struct kv *kv, const struct wal_contents *log, struct wal *wal)
 {
     struct backend_read *read;
     CHECK(backend_read_begin(kv_backend(kv), &read) == 0);
-    enum history history = compare(kv, read, log, wal);
+    enum wal_match match = compare(kv, read, log, wal);
     backend_read_end(read);
-    return history;
+    return match;
 }
 
-int history_take_snapshot(struct kv **kv, const struct wal_contents *log, struct history_snapshots *snapshots)
+int wal_match_take_snapshot(struct kv **kv, const struct wal_contents *log, struct wal_match_snapshots *snapshots)
 {
     struct core_install install = {.at = log->snapshot};
     if (install.at.index <= kv_applied_index(*kv)) {
