@@ -117,7 +117,7 @@ $(B)/%.o: %.c | $(GEN_H)
 endif
 
 # The files that the web console embeds.
-CONSOLE := grpc/http/console
+CONSOLE := grpc/status/console
 $(SOUND)/$(CONSOLE)/assets.o: $(CONSOLE)/console.css $(CONSOLE)/console.js $(GEN)/troubleshooting.html
 $(GEN)/troubleshooting.html: $(CONSOLE)/guide.awk docs/guides/troubleshooting.md
 	@mkdir -p $(@D)

@@ -6,11 +6,11 @@
 #include "base/pb/pb.h"
 #include "base/text/escape.h"
 #include "grpc/gateway/json.h"
-#include "grpc/http/console/console.h"
 #include "grpc/http/health_endpoint.h"
-#include "grpc/http/overview.h"
 #include "grpc/service/observe/activity.h"
 #include "grpc/service/observe/stages.h"
+#include "grpc/status/console/console.h"
+#include "grpc/status/overview.h"
 #include <stdlib.h>
 
 #define PEER_PATH "/kedge/vitals"

@@ -6,7 +6,7 @@
 #include "cmd/common/page.h"
 #include "cmd/kedgectl/migrate/plan.h"
 #include "cmd/kedgectl/verbs.h"
-#include "grpc/http/overview.h"
+#include "grpc/status/overview.h"
 #include "kv/cluster/v2_keys.h"
 #include <inttypes.h>
 

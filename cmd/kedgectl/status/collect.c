@@ -5,7 +5,7 @@
 #include "cmd/kedgectl/status/status.h"
 #include "core/health/diagnosis.h"
 #include "core/health/vitals.h"
-#include "grpc/http/overview.h"
+#include "grpc/status/overview.h"
 #include <inttypes.h>
 
 #define SLOW_MS 300

@@ -7,7 +7,7 @@
 #include "cmd/common/printable.h"
 #include "cmd/kedgectl/verbs.h"
 #include "core/health/diagnosis.h"
-#include "grpc/http/overview.h"
+#include "grpc/status/overview.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <strings.h>

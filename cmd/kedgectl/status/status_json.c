@@ -2,7 +2,7 @@
 #include "base/text/gojson.h"
 #include "cmd/kedgectl/status/status.h"
 #include "core/health/diagnosis.h"
-#include "grpc/http/overview.h"
+#include "grpc/status/overview.h"
 #include <inttypes.h>
 
 static void text_field(struct buffer *out, const char *name, const char *text)

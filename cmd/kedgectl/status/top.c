@@ -8,7 +8,7 @@
 #include "cmd/common/signals.h"
 #include "cmd/kedgectl/status/status.h"
 #include "cmd/kedgectl/verbs.h"
-#include "grpc/http/overview.h"
+#include "grpc/status/overview.h"
 #include <poll.h>
 #include <stdio.h>
 #include <sys/ioctl.h>

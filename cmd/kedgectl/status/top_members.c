@@ -5,7 +5,7 @@
 #include "cmd/kedgectl/status/status.h"
 #include "cmd/kedgectl/status/top.h"
 #include "cmd/kedgectl/status/usage.h"
-#include "grpc/http/overview.h"
+#include "grpc/status/overview.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

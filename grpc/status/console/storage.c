@@ -1,5 +1,5 @@
 /* The panels for the database's size and for its backups. */
-#include "grpc/http/console/page_impl.h"
+#include "grpc/status/console/page_impl.h"
 
 #define MOST_BACKUPS 4
 

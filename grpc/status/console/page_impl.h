@@ -1,6 +1,6 @@
 /* Declarations that the console's sections share. */
-#ifndef GRPC_HTTP_CONSOLE_PAGE_IMPL_H
-#define GRPC_HTTP_CONSOLE_PAGE_IMPL_H
+#ifndef GRPC_STATUS_CONSOLE_PAGE_IMPL_H
+#define GRPC_STATUS_CONSOLE_PAGE_IMPL_H
 
 #include "base/arena.h"
 #include "base/text/human.h"

@@ -1,5 +1,5 @@
 /* Renders the cluster status as text. */
-#include "grpc/http/overview.h"
+#include "grpc/status/overview.h"
 
 #include "base/text/escape.h"
 #include "base/text/human.h"

@@ -1,5 +1,5 @@
 /* The top of the console: the findings, the notes and the cluster's main figures. */
-#include "grpc/http/console/page_impl.h"
+#include "grpc/status/console/page_impl.h"
 
 static const char *const severity_words[] = {"OK", "Warning", "Critical"};
 

@@ -1,7 +1,7 @@
 /* The text forms of the cluster status. */
 #include "base/text/terminal.h"
 #include "core/health/vitals.h"
-#include "grpc/http/overview.h"
+#include "grpc/status/overview.h"
 #include <setjmp.h>
 #include <stdarg.h>
 

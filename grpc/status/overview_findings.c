@@ -1,5 +1,5 @@
 /* Renders the summary, findings and notes as text. All of them can contain names, so they are escaped. */
-#include "grpc/http/overview.h"
+#include "grpc/status/overview.h"
 
 #include "base/text/escape.h"
 #include "base/text/terminal.h"

@@ -1,5 +1,5 @@
 /* The panels for events, the stages of a write, clients and watches. */
-#include "grpc/http/console/page_impl.h"
+#include "grpc/status/console/page_impl.h"
 
 #define MOST_EVENTS 50
 #define SAME_EVENT_S 3 /* members notice an event in different seconds, and their clocks differ */

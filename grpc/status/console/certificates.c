@@ -1,5 +1,5 @@
 /* The certificates of all members in one table. A certificate that several members use, such as a CA, has one row. */
-#include "grpc/http/console/page_impl.h"
+#include "grpc/status/console/page_impl.h"
 #include <stdlib.h>
 
 struct row {

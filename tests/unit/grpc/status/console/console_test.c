@@ -1,7 +1,7 @@
 /* The console shows what the overview says, and no text in it can add markup. */
 #include "core/health/finding_kinds.h"
 #include "core/health/vitals.h"
-#include "grpc/http/console/console.h"
+#include "grpc/status/console/console.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

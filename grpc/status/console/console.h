@@ -1,8 +1,8 @@
 /* The web console: /status as one self-contained HTML page, and the troubleshooting guide that it links to.
  *
  * The member renders everything. The page's script only fetches the page again, and handles the login. */
-#ifndef GRPC_HTTP_CONSOLE_CONSOLE_H
-#define GRPC_HTTP_CONSOLE_CONSOLE_H
+#ifndef GRPC_STATUS_CONSOLE_CONSOLE_H
+#define GRPC_STATUS_CONSOLE_CONSOLE_H
 
 #include "grpc/insight.pb-c.h"
 #include <stdbool.h>

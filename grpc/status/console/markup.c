@@ -1,7 +1,7 @@
 /* Escaped output, and the small elements and texts that every section uses. */
 #include "base/check.h"
 #include "base/text/escape.h"
-#include "grpc/http/console/page_impl.h"
+#include "grpc/status/console/page_impl.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <time.h>

@@ -1,8 +1,8 @@
 /* The frame of the console's two pages. */
-#include "grpc/http/console/console.h"
+#include "grpc/status/console/console.h"
 
 #include "core/health/diagnosis.h"
-#include "grpc/http/console/page_impl.h"
+#include "grpc/status/console/page_impl.h"
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <openssl/sha.h>

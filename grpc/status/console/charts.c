@@ -1,6 +1,6 @@
 /* Line charts of the last minutes, with one line for each member. The lines are an SVG that stretches to any width, and
  * the labels are HTML, so they keep their size on a phone. */
-#include "grpc/http/console/page_impl.h"
+#include "grpc/status/console/page_impl.h"
 #include <math.h>
 
 #define POINTS 60

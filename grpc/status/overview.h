@@ -1,6 +1,6 @@
 /* Renders the cluster status as text, for kedgectl and for /status. */
-#ifndef GRPC_HTTP_OVERVIEW_H
-#define GRPC_HTTP_OVERVIEW_H
+#ifndef GRPC_STATUS_OVERVIEW_H
+#define GRPC_STATUS_OVERVIEW_H
 
 #include "grpc/insight.pb-c.h"
 #include <stdbool.h>

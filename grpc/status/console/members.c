@@ -1,5 +1,5 @@
 /* One card for each member. */
-#include "grpc/http/console/page_impl.h"
+#include "grpc/status/console/page_impl.h"
 #include <inttypes.h>
 
 #define REPAIR_SHOWN_S (7 * 86400)
