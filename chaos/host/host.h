@@ -9,7 +9,7 @@
 #include "core/health/vitals.h"
 #include "core/member/log_jobs.h"
 #include "raft/peer/identity.h"
-#include "snapshot/restore.h"
+#include "snapshot/restore/restore.h"
 #include "tests/support/memory_fs.h"
 #include "tests/support/memory_member.h"
 #include "tests/support/memory_start.h"

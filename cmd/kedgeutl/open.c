@@ -7,7 +7,7 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/identity.h"
 #include "cmd/kedgeutl/restore_point.h"
-#include "snapshot/restore.h"
+#include "snapshot/restore/restore.h"
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>

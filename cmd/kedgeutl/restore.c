@@ -1,6 +1,6 @@
-/* kedgeutl snapshot restore: the command line for snapshot/restore.h, with etcdutl's flags, errors and log messages
+/* kedgeutl snapshot restore: the command line for snapshot/restore/restore.h, with etcdutl's flags, errors and log messages
  * (etcdutl.tsv, output.tsv). */
-#include "snapshot/restore.h"
+#include "snapshot/restore/restore.h"
 #include "base/error.h"
 #include "base/os/clock.h"
 #include "base/text/gojson.h"

@@ -4,7 +4,7 @@
 #define CMD_KEDGEUTL_RESTORE_REPORT_H
 
 #include "cmd/kedgeutl/restore_point.h"
-#include "snapshot/restore.h"
+#include "snapshot/restore/restore.h"
 
 /* Prints to standard error, because etcdutl prints nothing on standard output. */
 void restore_report(struct cli_call *call, const struct snapshot_restore_config *config,

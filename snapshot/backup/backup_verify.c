@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "snapshot/restore.h"
+#include "snapshot/restore/restore.h"
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
 #include "snapshot/bbolt/page.h"
 #include "snapshot/bbolt/stream_check.h"
 #include "snapshot/install.h"
-#include "snapshot/restore.h"
+#include "snapshot/restore/restore.h"
 #include "tests/support/snapshot_sample.h"
 #include <stdlib.h>
 #include <unistd.h>

@@ -4,7 +4,7 @@
 
 #include "cmd/kedgeutl/cluster/site.h"
 #include "snapshot/backup/backup_catalog.h"
-#include "snapshot/restore.h"
+#include "snapshot/restore/restore.h"
 
 struct takeover {
     /* Set by the caller. */

@@ -1,4 +1,4 @@
-/* Where a restored data directory is built, and how it is renamed into place. Private to snapshot/restore*.c.
+/* Where a restored data directory is built, and how it is renamed into place. Private to this directory.
  *
  *     DIR.part/member/{snap,wal}          becomes DIR, if DIR does not exist
  *     DIR/restore.part/member/{snap,wal}  becomes DIR/member, if DIR exists and is empty
@@ -10,8 +10,8 @@
  * A restore that replaces a member's data builds a separate WAL in WAL_DIR/restore.part, because WAL_DIR may be a mount
  * point. It then moves DIR/member to DIR/damaged/ASIDE/member, and the old WAL to WAL_DIR/damaged/ASIDE. A member
  * refuses to start on what a crash between those steps leaves. */
-#ifndef SNAPSHOT_RESTORE_PLACE_H
-#define SNAPSHOT_RESTORE_PLACE_H
+#ifndef SNAPSHOT_RESTORE_RESTORE_PLACE_H
+#define SNAPSHOT_RESTORE_RESTORE_PLACE_H
 
 #include "base/bytes.h"
 

@@ -1,12 +1,12 @@
 /* The membership of a restored cluster: member IDs, the records of the `members` bucket, and a new WAL with one
  * entry per member followed by a snapshot record (wal.md "etcdutl snapshot restore"). Private to
- * snapshot/restore*.c. */
-#ifndef SNAPSHOT_RESTORE_LOG_H
-#define SNAPSHOT_RESTORE_LOG_H
+ * this directory. */
+#ifndef SNAPSHOT_RESTORE_RESTORE_LOG_H
+#define SNAPSHOT_RESTORE_RESTORE_LOG_H
 
 #include "base/arena.h"
 #include "raft/wal/wal.h"
-#include "snapshot/restore.h"
+#include "snapshot/restore/restore.h"
 
 struct restore_log {
     struct arena arena;

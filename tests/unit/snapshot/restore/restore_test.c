@@ -13,7 +13,7 @@
 #include "kv/backend/lmdb/lmdb_check.h"
 #include "kv/kv.h"
 #include "raft/wal/wal.h"
-#include "snapshot/restore.h"
+#include "snapshot/restore/restore.h"
 #include "tests/support/snapshot_sample.h"
 #include <dirent.h>
 #include <stdio.h>

@@ -11,8 +11,8 @@
  * wal_dir is renamed first. The next restore removes the leftovers of an interrupted one.
  *
  * Any thread, one at a time. The work is incremental, and only the last step syncs. */
-#ifndef SNAPSHOT_RESTORE_H
-#define SNAPSHOT_RESTORE_H
+#ifndef SNAPSHOT_RESTORE_RESTORE_H
+#define SNAPSHOT_RESTORE_RESTORE_H
 
 #include "base/os/boot.h"
 #include "snapshot/input.h"

@@ -1,5 +1,5 @@
 /* Creates the membership and the initial WAL of a restored cluster. */
-#include "snapshot/restore_log.h"
+#include "snapshot/restore/restore_log.h"
 
 #include "base/canary.h"
 #include "base/check.h"

@@ -1,5 +1,5 @@
 /* Restores a snapshot into a new data directory, or verifies it in a dry run. */
-#include "snapshot/restore.h"
+#include "snapshot/restore/restore.h"
 
 #include "base/canary.h"
 #include "base/crc32c.h"
@@ -10,8 +10,8 @@
 #include "kv/recovery/as_of_revision.h"
 #include "kv/recovery/validate.h"
 #include "snapshot/build.h"
-#include "snapshot/restore_log.h"
-#include "snapshot/restore_place.h"
+#include "snapshot/restore/restore_log.h"
+#include "snapshot/restore/restore_place.h"
 #include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Creates a restore's temporary directories, renames them into place, and cleans up after interrupted restores. */
-#include "snapshot/restore_place.h"
+#include "snapshot/restore/restore_place.h"
 
 #include "base/error.h"
 #include "base/failpoint.h"
@@ -7,7 +7,7 @@
 #include "base/os/dir.h"
 #include "base/os/owner.h"
 #include "raft/wal/wal.h"
-#include "snapshot/restore.h"
+#include "snapshot/restore/restore.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
