@@ -2,7 +2,7 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/restore_point.h"
+#include "cmd/kedgeutl/restore/restore_point.h"
 
 #define KV "Key-value commands"
 #define MAINTENANCE "Cluster maintenance commands"

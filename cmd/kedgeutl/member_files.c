@@ -5,7 +5,7 @@
 #include "base/os/write_all.h"
 #include "base/text/shell.h"
 #include "cmd/kedgeutl/data.h"
-#include "cmd/kedgeutl/init_config.h"
+#include "cmd/kedgeutl/init/init_config.h"
 #include "core/member/replay.h"
 #include "core/member/wal_match.h"
 #include "kv/recovery/backend_meta.h"

@@ -6,7 +6,7 @@
 #include "base/text/gotext.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/restore_point.h"
+#include "cmd/kedgeutl/restore/restore_point.h"
 #include "snapshot/restore/restore.h"
 #include <arpa/inet.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* Any bytes as a NAME=ADDRESS argument of `kedgeutl init`, and as a member's configuration file. */
 #include "base/check.h"
-#include "cmd/kedgeutl/init_config.h"
+#include "cmd/kedgeutl/init/init_config.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,8 +4,8 @@
  * So the revision that has all objects is the one before the deletionTimestamp. */
 #include "base/text/redact.h"
 #include "cmd/kedgectl/undelete/namespace.h"
-#include "cmd/kedgeutl/diff_side.h"
-#include "cmd/kedgeutl/restore_point.h"
+#include "cmd/kedgeutl/diff/diff_side.h"
+#include "cmd/kedgeutl/restore/restore_point.h"
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -9,7 +9,7 @@
 #include "cmd/kedgectl/undelete/namespace.h"
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/restore_point.h"
+#include "cmd/kedgeutl/restore/restore_point.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

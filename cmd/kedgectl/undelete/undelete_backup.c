@@ -1,8 +1,8 @@
 /* Finds deleted keys in a snapshot file or a backup destination (--from). */
 #include "base/text/redact.h"
 #include "cmd/kedgectl/undelete/undelete.h"
-#include "cmd/kedgeutl/diff_side.h"
-#include "cmd/kedgeutl/restore_point.h"
+#include "cmd/kedgeutl/diff/diff_side.h"
+#include "cmd/kedgeutl/restore/restore_point.h"
 #include <inttypes.h>
 #include <stdlib.h>
 

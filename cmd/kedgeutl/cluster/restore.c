@@ -3,7 +3,7 @@
 #include "cmd/kedgeutl/cluster/takeover.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/restore_point.h"
+#include "cmd/kedgeutl/restore/restore_point.h"
 #include <inttypes.h>
 #include <stdio.h>
 

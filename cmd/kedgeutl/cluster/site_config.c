@@ -7,7 +7,7 @@
 #include "cmd/kedgeutl/cluster/site_source.h"
 #include "cmd/kedgeutl/cluster/static_pod.h"
 #include "cmd/kedgeutl/data.h"
-#include "cmd/kedgeutl/init_config.h"
+#include "cmd/kedgeutl/init/init_config.h"
 #include "snapshot/s3/object_url.h"
 #include <limits.h>
 #include <stdio.h>

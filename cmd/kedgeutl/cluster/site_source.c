@@ -4,7 +4,7 @@
 #include "base/os/read_file.h"
 #include "base/text/env_file.h"
 #include "base/text/shell.h"
-#include "cmd/kedgeutl/init_config.h"
+#include "cmd/kedgeutl/init/init_config.h"
 #include <errno.h>
 #include <glob.h>
 #include <libgen.h>

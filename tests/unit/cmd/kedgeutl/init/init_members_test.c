@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "cmd/kedgeutl/init_config.h"
+#include "cmd/kedgeutl/init/init_config.h"
 
 #define COUNT(array) (sizeof(array) / sizeof(array)[0])
 

@@ -1,5 +1,5 @@
 /* Writes a tree of files under a temporary name and renames it into place. */
-#include "cmd/kedgeutl/init_tree.h"
+#include "cmd/kedgeutl/init/init_tree.h"
 
 #include "base/os/atomic_file.h"
 #include "base/os/dir.h"

@@ -1,8 +1,8 @@
 /* Creates the output directory of an export atomically: it is filled under a temporary name, synced, and renamed.
  * OUT.part becomes OUT. If OUT already exists and is empty (it may be a mount point), OUT/export.part/member becomes
  * OUT/member. The next attempt removes the leftovers of an interrupted one. */
-#ifndef CMD_KEDGEUTL_EXPORT_FILES_H
-#define CMD_KEDGEUTL_EXPORT_FILES_H
+#ifndef CMD_KEDGEUTL_EXPORT_EXPORT_FILES_H
+#define CMD_KEDGEUTL_EXPORT_EXPORT_FILES_H
 
 #include "base/arena.h"
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 /* Formats the changed fields of Kubernetes objects. */
-#include "cmd/kedgeutl/diff_objects.h"
+#include "cmd/kedgeutl/diff/diff_objects.h"
 
 #include "base/text/escape.h"
 #include "cmd/common/kubernetes/changes.h"

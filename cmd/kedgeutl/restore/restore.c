@@ -10,7 +10,7 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/restore_report.h"
+#include "cmd/kedgeutl/restore/restore_report.h"
 #include "server/config/config.h"
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "base/hash128.h"
 #include "base/text/redact.h"
 #include "cmd/common/session.h"
-#include "cmd/kedgeutl/diff_side.h"
+#include "cmd/kedgeutl/diff/diff_side.h"
 #include "grpc/insight.pb-c.h"
 
 #define PAGE_KEYS 1000 /* values included, each of up to 1.5 MB */

@@ -1,5 +1,5 @@
 /* Parses and validates the NAME=ADDRESS arguments of `kedgeutl init`. */
-#include "cmd/kedgeutl/init_members.h"
+#include "cmd/kedgeutl/init/init_members.h"
 
 #include "base/text/gotext.h"
 #include <arpa/inet.h>

@@ -1,6 +1,6 @@
 /* A directory tree that is collected in memory and then written completely or not at all. */
-#ifndef CMD_KEDGEUTL_INIT_TREE_H
-#define CMD_KEDGEUTL_INIT_TREE_H
+#ifndef CMD_KEDGEUTL_INIT_INIT_TREE_H
+#define CMD_KEDGEUTL_INIT_INIT_TREE_H
 
 #include "base/arena.h"
 #include <sys/types.h>

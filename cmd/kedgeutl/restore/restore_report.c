@@ -1,5 +1,5 @@
 /* Prints the summary after a restore, and the restore commands for the other members. */
-#include "cmd/kedgeutl/restore_report.h"
+#include "cmd/kedgeutl/restore/restore_report.h"
 
 #include "base/text/redact.h"
 #include "base/text/shell.h"

@@ -2,7 +2,7 @@
  * the segments are applied to that. */
 #include "base/error.h"
 #include "cmd/common/output/progress.h"
-#include "cmd/kedgeutl/restore_point.h"
+#include "cmd/kedgeutl/restore/restore_point.h"
 #include "core/backup/rebuild.h"
 #include "snapshot/install.h"
 #include "snapshot/stream/wrapping.h"

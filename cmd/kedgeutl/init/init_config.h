@@ -1,9 +1,9 @@
 /* The configuration files that `kedgeutl init` writes, and reads again to renew certificates or add a member. They are
  * its only record of the cluster. Errors and results are in the arena. */
-#ifndef CMD_KEDGEUTL_INIT_CONFIG_H
-#define CMD_KEDGEUTL_INIT_CONFIG_H
+#ifndef CMD_KEDGEUTL_INIT_INIT_CONFIG_H
+#define CMD_KEDGEUTL_INIT_INIT_CONFIG_H
 
-#include "cmd/kedgeutl/init_members.h"
+#include "cmd/kedgeutl/init/init_members.h"
 
 /* The directories of deploy/systemd/kedge.service. */
 #define INIT_CONFIG_DIR "/etc/kedge"

@@ -1,11 +1,11 @@
 /* Formats and reads the configuration files of `kedgeutl init`. */
-#include "cmd/kedgeutl/init_config.h"
+#include "cmd/kedgeutl/init/init_config.h"
 
 #include "base/check.h"
 #include "base/os/read_file.h"
 #include "base/text/gotext.h"
 #include "base/text/shell.h"
-#include "cmd/kedgeutl/init_ca.h"
+#include "cmd/kedgeutl/init/init_ca.h"
 #include "server/config/yaml.h"
 #include "snapshot/s3/object_url.h"
 #include <dirent.h>

@@ -1,7 +1,7 @@
 /* One side of kedgeutl diff: the keys that existed at one revision, in a backup or on a server. Values are compared
  * by hash, and are kept in memory only if they will be printed. */
-#ifndef CMD_KEDGEUTL_DIFF_SIDE_H
-#define CMD_KEDGEUTL_DIFF_SIDE_H
+#ifndef CMD_KEDGEUTL_DIFF_DIFF_SIDE_H
+#define CMD_KEDGEUTL_DIFF_DIFF_SIDE_H
 
 #include "base/cli/cli.h"
 #include "base/containers/keymap.h"

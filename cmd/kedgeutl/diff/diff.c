@@ -3,11 +3,11 @@
 #include "base/text/escape.h"
 #include "base/text/gojson.h"
 #include "cmd/kedgeutl/commands.h"
-#include "cmd/kedgeutl/diff_objects.h"
-#include "cmd/kedgeutl/diff_side.h"
+#include "cmd/kedgeutl/diff/diff_objects.h"
+#include "cmd/kedgeutl/diff/diff_side.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/restore_point.h"
+#include "cmd/kedgeutl/restore/restore_point.h"
 #include <stdio.h>
 
 #define TEXT(name, help)                                                                                               \

@@ -2,7 +2,7 @@
 #include "base/net/tls/tls.h"
 #include "base/text/escape.h"
 #include "base/text/human.h"
-#include "cmd/kedgeutl/init_rotation.h"
+#include "cmd/kedgeutl/init/init_rotation.h"
 #include "grpc/client/client.h"
 #include "grpc/insight.pb-c.h"
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Finds the point in time that a command asks for, and a file with that state. The source is a snapshot file, a backup
  * destination with its WAL archive (--backup-dir, --backup-log), or the data directory of a stopped member. */
-#ifndef CMD_KEDGEUTL_RESTORE_POINT_H
-#define CMD_KEDGEUTL_RESTORE_POINT_H
+#ifndef CMD_KEDGEUTL_RESTORE_RESTORE_POINT_H
+#define CMD_KEDGEUTL_RESTORE_RESTORE_POINT_H
 
 #include "cmd/kedgeutl/destination.h"
 #include "cmd/kedgeutl/scratch.h"

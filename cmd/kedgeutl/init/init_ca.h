@@ -1,9 +1,9 @@
 /* The CA of a cluster that `kedgeutl init` sets up, and the certificates that it issues. */
-#ifndef CMD_KEDGEUTL_INIT_CA_H
-#define CMD_KEDGEUTL_INIT_CA_H
+#ifndef CMD_KEDGEUTL_INIT_INIT_CA_H
+#define CMD_KEDGEUTL_INIT_INIT_CA_H
 
-#include "cmd/kedgeutl/init_members.h"
-#include "cmd/kedgeutl/init_tree.h"
+#include "cmd/kedgeutl/init/init_members.h"
+#include "cmd/kedgeutl/init/init_tree.h"
 #include <openssl/x509.h>
 
 #define INIT_MEMBER_CN "kedge-member"

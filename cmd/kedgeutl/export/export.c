@@ -7,7 +7,7 @@
 #include "base/version.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/data.h"
-#include "cmd/kedgeutl/export_files.h"
+#include "cmd/kedgeutl/export/export_files.h"
 #include "core/member/etcd_version.h"
 #include "core/member/history_file.h"
 #include "core/member/repair_log.h"

@@ -1,7 +1,7 @@
 /* The members that `kedgeutl init` is given, and the rules for their names and addresses. Functions that return a
  * string return NULL, or an error in the arena. */
-#ifndef CMD_KEDGEUTL_INIT_MEMBERS_H
-#define CMD_KEDGEUTL_INIT_MEMBERS_H
+#ifndef CMD_KEDGEUTL_INIT_INIT_MEMBERS_H
+#define CMD_KEDGEUTL_INIT_INIT_MEMBERS_H
 
 #include "base/text/url.h"
 

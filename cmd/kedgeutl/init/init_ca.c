@@ -1,5 +1,5 @@
 /* Creates or loads the CA of `kedgeutl init`, and issues member and client certificates. */
-#include "cmd/kedgeutl/init_ca.h"
+#include "cmd/kedgeutl/init/init_ca.h"
 
 #include "base/check.h"
 #include "server/security/x509_issue.h"

@@ -1,5 +1,5 @@
 /* Reads one side of a diff from a backup. Records arrive in revision order, so the last record of each key wins. */
-#include "cmd/kedgeutl/diff_side.h"
+#include "cmd/kedgeutl/diff/diff_side.h"
 
 #include "base/error.h"
 #include "base/hash128.h"
@@ -7,7 +7,7 @@
 #include "base/text/redact.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/member_files.h"
-#include "cmd/kedgeutl/restore_point.h"
+#include "cmd/kedgeutl/restore/restore_point.h"
 #include "snapshot/input.h"
 #include <stdlib.h>
 #include <unistd.h>

@@ -1,9 +1,9 @@
 /* The summary that `snapshot restore` prints: where the data came from, and the commands that give the other members
  * exactly the same data. */
-#ifndef CMD_KEDGEUTL_RESTORE_REPORT_H
-#define CMD_KEDGEUTL_RESTORE_REPORT_H
+#ifndef CMD_KEDGEUTL_RESTORE_RESTORE_REPORT_H
+#define CMD_KEDGEUTL_RESTORE_RESTORE_REPORT_H
 
-#include "cmd/kedgeutl/restore_point.h"
+#include "cmd/kedgeutl/restore/restore_point.h"
 #include "snapshot/restore/restore.h"
 
 /* Prints to standard error, because etcdutl prints nothing on standard output. */

@@ -1,5 +1,5 @@
 /* File operations for kedgeutl export: creates, fills, syncs and renames the output directory. */
-#include "cmd/kedgeutl/export_files.h"
+#include "cmd/kedgeutl/export/export_files.h"
 
 #include "base/os/atomic_file.h"
 #include "base/os/dir.h"

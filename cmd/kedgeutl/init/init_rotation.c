@@ -1,5 +1,5 @@
 /* Moves the directory of `kedgeutl init` through the stages of a CA rotation. */
-#include "cmd/kedgeutl/init_rotation.h"
+#include "cmd/kedgeutl/init/init_rotation.h"
 
 #include "base/os/atomic_file.h"
 #include "base/text/shell.h"

@@ -2,10 +2,10 @@
  *
  * `before` or `after` is NULL if the key does not exist on that side. If a value is not an object, nothing is appended.
  * A Kubernetes value that cannot be decoded completely gets a warning on standard error. */
-#ifndef CMD_KEDGEUTL_DIFF_OBJECTS_H
-#define CMD_KEDGEUTL_DIFF_OBJECTS_H
+#ifndef CMD_KEDGEUTL_DIFF_DIFF_OBJECTS_H
+#define CMD_KEDGEUTL_DIFF_DIFF_OBJECTS_H
 
-#include "cmd/kedgeutl/diff_side.h"
+#include "cmd/kedgeutl/diff/diff_side.h"
 
 /* Appends a line for each changed field, or the whole object if it exists on one side. Returns false if the caller
  * must show the bytes instead. */

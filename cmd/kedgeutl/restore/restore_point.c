@@ -1,5 +1,5 @@
 /* Resolves --revision, --at and related flags to a restore point in a snapshot file or a backup destination. */
-#include "cmd/kedgeutl/restore_point.h"
+#include "cmd/kedgeutl/restore/restore_point.h"
 
 #include "base/error.h"
 #include "base/text/gotext.h"

@@ -13,10 +13,10 @@
  * certificates in admin/ and members/, so a copy from there is right for any host, whichever stages it has missed.
  *
  * Functions that return a string return NULL, or an error in the arena. */
-#ifndef CMD_KEDGEUTL_INIT_ROTATION_H
-#define CMD_KEDGEUTL_INIT_ROTATION_H
+#ifndef CMD_KEDGEUTL_INIT_INIT_ROTATION_H
+#define CMD_KEDGEUTL_INIT_INIT_ROTATION_H
 
-#include "cmd/kedgeutl/init_ca.h"
+#include "cmd/kedgeutl/init/init_ca.h"
 
 #define INIT_RENEWAL "renewal-"
 
