@@ -116,13 +116,13 @@ void buffer_printf(struct buffer *b, const char *format, ...)
     va_list args, again;
     va_start(args, format);
     va_copy(again, args);
-    uint8_t *room = buffer_reserve(b, 64);
-    int n = vsnprintf((char *)room, b->capacity - b->len, format, args);
+    uint8_t *dest = buffer_reserve(b, 64);
+    int n = vsnprintf((char *)dest, b->capacity - b->len, format, args);
     va_end(args);
     CHECK(n >= 0, "bad format: %s", format);
     if ((size_t)n >= b->capacity - b->len) {
-        room = buffer_reserve(b, (size_t)n + 1);
-        vsnprintf((char *)room, (size_t)n + 1, format, again);
+        dest = buffer_reserve(b, (size_t)n + 1);
+        vsnprintf((char *)dest, (size_t)n + 1, format, again);
     }
     va_end(again);
     b->len += (size_t)n;

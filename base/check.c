@@ -19,8 +19,8 @@ void check_failed(const char *file, int line, const char *text, const char *form
     int m = vsnprintf(message + len, sizeof message - 1 - len, format, args);
     va_end(args);
     if (m > 0) {
-        size_t room = sizeof message - 2 - len;
-        len += (size_t)m < room ? (size_t)m : room;
+        size_t available = sizeof message - 2 - len;
+        len += (size_t)m < available ? (size_t)m : available;
     }
     message[len] = '\n';
     ssize_t written = write(STDERR_FILENO, message, len + 1);

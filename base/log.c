@@ -269,7 +269,7 @@ static void append_console_line(struct buffer *b, enum log_level level, const ch
     append_text(b, count > 0 ? "}\n" : "\n");
 }
 
-static bool has_room(int fd, int patience_ms)
+static bool is_writable(int fd, int patience_ms)
 {
     struct pollfd output = {.fd = fd, .events = POLLOUT};
     return poll(&output, 1, patience_ms) == 1 && (output.revents & POLLOUT) != 0;
@@ -286,7 +286,7 @@ static bool write_what_fits(int fd, const uint8_t *data, size_t len, int patienc
 {
     size_t piece = may_fill(fd) ? PIPE_BUF : len;
     for (size_t at = 0; at < len; at += piece) {
-        if (!has_room(fd, patience_ms) ||
+        if (!is_writable(fd, patience_ms) ||
             write_all(fd, bytes_of(data + at, len - at < piece ? len - at : piece)) != 0) {
             return false;
         }

@@ -142,8 +142,8 @@ static bool shrink(struct core *core)
 static void over_quota(struct core *core)
 {
     struct kv_stats stats = kv_stats(core->kv);
-    bool has_room = has_much_free_space(&stats) || (near_quota(&stats) && is_worth_defragmenting(&stats));
-    bool may_fit = (has_room && !core->alarm.refused_write) || (near_quota(&stats) && !kv_compact_stored(core->kv));
+    bool has_space = has_much_free_space(&stats) || (near_quota(&stats) && is_worth_defragmenting(&stats));
+    bool may_fit = (has_space && !core->alarm.refused_write) || (near_quota(&stats) && !kv_compact_stored(core->kv));
     if (may_fit && shrink(core)) {
         return;
     }
@@ -280,8 +280,8 @@ void alarm_slice(struct core *core, bool disk_lacks)
         raise_own(core);
     }
     if (disk_lacks || core->alarm.over_quota || !core->alarm.ours) {
-        core->alarm.room_since_ms = core->now_ms;
-    } else if (core->now_ms >= core->alarm.room_since_ms + SETTLED_MS) {
+        core->alarm.unneeded_since_ms = core->now_ms;
+    } else if (core->now_ms >= core->alarm.unneeded_since_ms + SETTLED_MS) {
         clear_own(core);
     }
 }

@@ -313,7 +313,7 @@ bool apply_slice(struct core *core)
     if (core->applied < core->commit) {
         core->clock_ns = core_clock_ns(core);
     }
-    bool room = apply_entries(core); /* if false, the entry may already have worked on the bulk delete */
+    bool has_budget = apply_entries(core); /* if false, the entry may already have worked on the bulk delete */
     if (core->applied >= core->commit) {
         core->apply.drained_ms = core->now_ms;
     }
@@ -324,7 +324,7 @@ bool apply_slice(struct core *core)
         backend_applied(core);
     }
     bool purging = kv_bulk_deleting(core->kv);
-    if (purging && room && kv_bulk_delete_step(core->kv, core_budget(core)) == KV_DONE) {
+    if (purging && has_budget && kv_bulk_delete_step(core->kv, core_budget(core)) == KV_DONE) {
         backend_applied(core);
     }
     if (core->apply.spent.blocks != NULL) {

@@ -29,14 +29,14 @@ static void take_sample(struct core *core)
 {
     struct auto_compact *a = &core->auto_compact;
     if (a->samples == NULL) {
-        a->room = (size_t)(core->config.auto_compact_period_ms / sample_interval_ms(core)) + 1;
-        a->samples = mem_zalloc(a->room * sizeof *a->samples);
+        a->capacity = (size_t)(core->config.auto_compact_period_ms / sample_interval_ms(core)) + 1;
+        a->samples = mem_zalloc(a->capacity * sizeof *a->samples);
     }
-    a->samples[(a->first + a->count) % a->room] = kv_revision(core->kv);
-    if (a->count < a->room) {
+    a->samples[(a->first + a->count) % a->capacity] = kv_revision(core->kv);
+    if (a->count < a->capacity) {
         a->count++;
     } else {
-        a->first = (a->first + 1) % a->room;
+        a->first = (a->first + 1) % a->capacity;
     }
 }
 

@@ -156,8 +156,8 @@ bool lease_expiry_slice(struct core *core)
         return more;
     }
     int64_t ids[EXPIRIES_A_TURN];
-    size_t room = EXPIRIES_IN_FLIGHT - core->clock.expiries_out;
-    size_t count = lease_expired(leases, core->now_ms, ids, room < EXPIRIES_A_TURN ? room : EXPIRIES_A_TURN);
+    size_t available = EXPIRIES_IN_FLIGHT - core->clock.expiries_out;
+    size_t count = lease_expired(leases, core->now_ms, ids, available < EXPIRIES_A_TURN ? available : EXPIRIES_A_TURN);
     for (size_t i = 0; i < count; i++) {
         revoke(core, ids[i]);
     }

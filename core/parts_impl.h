@@ -246,7 +246,7 @@ struct compaction {
 /* auto_compact.c */
 struct auto_compact {
     int64_t *samples; /* a ring of the revisions sampled during the last period */
-    size_t room, first, count;
+    size_t capacity, first, count;
     uint64_t due_ms, last_ms;
     int64_t last_revision;
     bool first_is_over; /* a whole period has passed since the start */
@@ -349,15 +349,15 @@ struct core_serving {
 
 /* alarm.c: this member's NOSPACE alarm */
 struct alarm {
-    bool judged;             /* the entries from before this start are applied (alarm_started) */
-    bool ours;               /* this member raised the alarm, so it also clears it */
-    bool over_quota;         /* the cause is the quota */
-    bool refused_write;      /* met_quota, and a client was refused */
-    bool met_quota;          /* a write exceeded the quota since the last slice */
-    bool raise_waits;        /* the alarm is needed, but could not be proposed yet */
-    bool raise_open;         /* the proposal to raise it failed, but may still be applied */
-    uint64_t room_since_ms;  /* since when the alarm has been unnecessary */
-    uint64_t quorum_full_ms; /* when there was last no quorum with free space */
+    bool judged;                /* the entries from before this start are applied (alarm_started) */
+    bool ours;                  /* this member raised the alarm, so it also clears it */
+    bool over_quota;            /* the cause is the quota */
+    bool refused_write;         /* met_quota, and a client was refused */
+    bool met_quota;             /* a write exceeded the quota since the last slice */
+    bool raise_waits;           /* the alarm is needed, but could not be proposed yet */
+    bool raise_open;            /* the proposal to raise it failed, but may still be applied */
+    uint64_t unneeded_since_ms; /* since when the alarm has been unnecessary */
+    uint64_t quorum_full_ms;    /* when there was last no quorum with free space */
     struct core_own raise, clear;
     struct core_request copy; /* the automatic defragmentation */
     uint64_t copy_retry_ms;

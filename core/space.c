@@ -116,8 +116,8 @@ bool space_turns_away(const struct core *core, const struct raft_message *messag
     for (size_t i = 0; i < message->entry_count; i++) {
         bytes += raft_entry_bytes(&message->entries[i]);
     }
-    uint64_t room = raft_status(core->raft).quorum_full ? space.total_bytes / 2 : space.ordinary_bytes;
-    return room < bytes;
+    uint64_t free_bytes = raft_status(core->raft).quorum_full ? space.total_bytes / 2 : space.ordinary_bytes;
+    return free_bytes < bytes;
 }
 
 bool space_look(struct core *core)

@@ -33,12 +33,12 @@ static void note_logged(struct core *core, const struct core_save *save)
 /* Finds the first recent save that reached `index`. Apply follows soon after a save, so a short ring suffices. */
 uint64_t save_logged_ns(const struct core *core, uint64_t index)
 {
-    size_t room = sizeof core->saves.logged / sizeof core->saves.logged[0], end = core->saves.logged_count;
+    size_t capacity = sizeof core->saves.logged / sizeof core->saves.logged[0], end = core->saves.logged_count;
     size_t i = end;
-    while (i > 0 && end - i < room && LOGGED(core, i - 1).index >= index) {
+    while (i > 0 && end - i < capacity && LOGGED(core, i - 1).index >= index) {
         i--;
     }
-    return i == end || end - i == room ? 0 : LOGGED(core, i).at_ns;
+    return i == end || end - i == capacity ? 0 : LOGGED(core, i).at_ns;
 }
 
 static void saved(struct core_job *job)

@@ -36,8 +36,8 @@ static int unpack_all(z_stream *z, size_t limit, struct buffer *out)
 {
     size_t begin = out->len;
     for (;;) {
-        size_t room = limit - (out->len - begin) + 1; /* one extra byte detects output above the limit */
-        size_t step = room < STEP_BYTES ? room : STEP_BYTES;
+        size_t available = limit - (out->len - begin) + 1; /* one extra byte detects output above the limit */
+        size_t step = available < STEP_BYTES ? available : STEP_BYTES;
         z->next_out = buffer_reserve(out, step);
         z->avail_out = (uInt)step;
         int result = inflate(z, Z_NO_FLUSH);

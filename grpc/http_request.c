@@ -228,7 +228,7 @@ void page_begin(struct stream *s)
     p->stream = s;
     p->in_complete = s->half_closed;
     p->client = (struct http1_client){
-        .loop = loop, .owner = p, .on_head = on_head, .on_data = on_data, .on_room = give_body, .on_done = on_done};
+        .loop = loop, .owner = p, .on_head = on_head, .on_data = on_data, .fill_body = give_body, .on_done = on_done};
     serve(p, pair[0]);
     http1_client_use(&p->client, pair[1]);
     ask(p);

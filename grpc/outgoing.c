@@ -28,10 +28,10 @@ uint8_t *outgoing_reserve(struct outgoing *out, size_t len)
         *s = (struct outgoing_segment){.data = (uint8_t *)(s + 1), .capacity = capacity};
         list_push_back(&out->segments, &s->node);
     }
-    uint8_t *room = (uint8_t *)(s + 1) + s->len;
+    uint8_t *dest = (uint8_t *)(s + 1) + s->len;
     s->len += len;
     out->total += len;
-    return room;
+    return dest;
 }
 
 void outgoing_copy(struct outgoing *out, struct bytes bytes)

@@ -4,8 +4,8 @@
 
 static void put(struct pump *p, const uint8_t *data, size_t len)
 {
-    size_t room = p->cap - p->len;
-    size_t n = len < room ? len : room;
+    size_t available = p->cap - p->len;
+    size_t n = len < available ? len : available;
     memcpy(p->out + p->len, data, n);
     p->len += n;
     if (n < len) {

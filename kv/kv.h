@@ -446,7 +446,7 @@ struct kv_hash_result {
 int kv_hash_cached(const struct kv *kv, int64_t revision, struct kv_hash_result *result);
 
 /* Copies the hashes of finished compactions above revision `after`, newest first. Returns their number. */
-size_t kv_compact_hashes(const struct kv *kv, int64_t after, struct kv_hash_result *out, size_t room);
+size_t kv_compact_hashes(const struct kv *kv, int64_t after, struct kv_hash_result *out, size_t capacity);
 /* Parses another member's response to /members/hashkv. False if it is malformed. */
 bool kv_parse_hash_response(struct bytes page, struct kv_hash_result *out);
 

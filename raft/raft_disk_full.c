@@ -35,22 +35,22 @@ static uint64_t may_have_free_space(const struct raft *r, const struct member *m
 
 /* If the quorum lacks only a member that is down, that member may be restarting. So writes wait for AWAITED_COUNTS
  * election timeouts before they are refused. */
-void raft_count_room(struct raft *r)
+void raft_check_space(struct raft *r)
 {
     bool full = r->full;
     for (size_t i = 0; i < r->member_count; i++) {
         full |= r->members[i].progress.full;
     }
-    full = full && !raft_quorum_has_room(r);
-    r->counts_without_room = full ? r->counts_without_room + 1 : 0;
-    if (full && !r->quorum_full && r->counts_without_room < AWAITED_COUNTS) {
+    full = full && !raft_quorum_has_space(r);
+    r->checks_without_space = full ? r->checks_without_space + 1 : 0;
+    if (full && !r->quorum_full && r->checks_without_space < AWAITED_COUNTS) {
         full = !raft_quorum_of(r, may_have_free_space);
     }
     r->heartbeat_wanted = r->heartbeat_wanted || full != r->quorum_full; /* notify the followers of a change */
     r->quorum_full = full;
 }
 
-void raft_room_told(struct member *m, bool full)
+void raft_space_reported(struct member *m, bool full)
 {
     if (m->progress.full && !full && m->progress.state == RAFT_REPLICATE) {
         progress_probe(m); /* it dropped the entries that were sent while it was full */

@@ -30,7 +30,7 @@ static void reset(struct raft *r, uint64_t term)
     r->dirty = true;
     r->leader = r->transferee = RAFT_NONE;
     r->heartbeat_wanted = r->counts_votes = false;
-    r->pending_conf_index = r->counts_without_room = 0;
+    r->pending_conf_index = r->checks_without_space = 0;
     r->ack.to = RAFT_NONE;
     r->ack.owed = false;
     for (size_t i = 0; i < r->member_count; i++) {

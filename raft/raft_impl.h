@@ -104,26 +104,26 @@ struct raft {
     struct raft_conf_state conf;
     struct member *members; /* voters and learners, sorted by ID */
     size_t member_count;
-    uint64_t *quorum_room; /* scratch space for quorum calculations: one value per member */
+    uint64_t *quorum_scratch; /* scratch space for quorum calculations: one value per member */
 
     /* Timers. A deadline is RAFT_NEVER if its timer is not running. */
     uint64_t now_ms;
-    uint64_t election_timeout_ms; /* the current randomized timeout */
-    uint64_t election_due_ms;     /* not a leader: when to campaign */
-    uint64_t early_due_ms;        /* after raft_peer_gone for the leader: when to request pre-votes */
-    uint64_t leader_heard_ms;     /* follower: when the leader's last message arrived */
-    uint64_t heartbeat_due_ms;    /* leader: when to send heartbeats */
-    uint64_t notice_due_ms;       /* leader: when to send a delayed commit index */
-    uint64_t check_due_ms;        /* leader: when to check that a quorum responds */
-    uint64_t transfers;           /* for raft_status */
-    uint64_t transfer_due_ms;     /* leader: when to abort the transfer */
-    uint64_t disk_since_ms;       /* since when a WAL sync has been pending without progress */
-    bool lateness_forgiven;       /* the current timeout was already extended once after a pause */
-    bool full, quorum_full;       /* see raft_disk_full.c */
-    unsigned counts_without_room; /* leader: consecutive quorum checks that found no quorum with free space */
-    unsigned passed_over;         /* campaigns skipped for a full disk since a leader was last heard from */
-    bool heartbeat_wanted;        /* send heartbeats with the next update */
-    bool notice_held;             /* a follower's commit index is delayed until notice_due_ms */
+    uint64_t election_timeout_ms;  /* the current randomized timeout */
+    uint64_t election_due_ms;      /* not a leader: when to campaign */
+    uint64_t early_due_ms;         /* after raft_peer_gone for the leader: when to request pre-votes */
+    uint64_t leader_heard_ms;      /* follower: when the leader's last message arrived */
+    uint64_t heartbeat_due_ms;     /* leader: when to send heartbeats */
+    uint64_t notice_due_ms;        /* leader: when to send a delayed commit index */
+    uint64_t check_due_ms;         /* leader: when to check that a quorum responds */
+    uint64_t transfers;            /* for raft_status */
+    uint64_t transfer_due_ms;      /* leader: when to abort the transfer */
+    uint64_t disk_since_ms;        /* since when a WAL sync has been pending without progress */
+    bool lateness_forgiven;        /* the current timeout was already extended once after a pause */
+    bool full, quorum_full;        /* see raft_disk_full.c */
+    unsigned checks_without_space; /* leader: consecutive quorum checks that found no quorum with free space */
+    unsigned passed_over;          /* campaigns skipped for a full disk since a leader was last heard from */
+    bool heartbeat_wanted;         /* send heartbeats with the next update */
+    bool notice_held;              /* a follower's commit index is delayed until notice_due_ms */
 
     /* held_reads wait until a leader is known and has committed an entry of its term. `confirming` wait for a quorum to
      * confirm this leader. `asked` were forwarded to the leader, and have their request ID in .index. */
@@ -218,7 +218,7 @@ void raft_step_snapshot(struct raft *r, const struct raft_message *m);
 uint64_t raft_quorum_match(struct raft *r);
 uint64_t raft_quorum_read_ack(struct raft *r);
 bool raft_quorum_heard(struct raft *r);
-bool raft_quorum_has_room(struct raft *r); /* a quorum has responded and has free disk space */
+bool raft_quorum_has_space(struct raft *r); /* a quorum has responded and has free disk space */
 bool raft_quorum_of(struct raft *r, uint64_t (*counts)(const struct raft *r, const struct member *m));
 enum vote_outcome { OUTCOME_OPEN, OUTCOME_WON, OUTCOME_LOST };
 enum vote_outcome raft_vote_outcome(struct raft *r, enum ballot ballot);
@@ -276,9 +276,9 @@ void raft_leave(struct raft *r);            /* leader with a full disk: transfer
 /* raft_disk_full.c */
 bool raft_quorum_full(const struct raft *r);
 bool raft_degraded(const struct raft *r);
-bool raft_passes_over(struct raft *r);            /* true: skip this campaign because the disk is full */
-void raft_count_room(struct raft *r);             /* leader: updates quorum_full at each quorum check */
-void raft_room_told(struct member *m, bool full); /* leader: m has reported whether its disk is full */
+bool raft_passes_over(struct raft *r);                 /* true: skip this campaign because the disk is full */
+void raft_check_space(struct raft *r);                 /* leader: updates quorum_full at each quorum check */
+void raft_space_reported(struct member *m, bool full); /* leader: m has reported whether its disk is full */
 
 /* raft_snapshot.c */
 void raft_want_snapshot(struct raft *r, struct member *m);

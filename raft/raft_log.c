@@ -37,7 +37,7 @@ void raft_log_free(struct raft_log *l)
     *l = (struct raft_log){0};
 }
 
-static void make_room(struct raft_log *l)
+static void ensure_capacity(struct raft_log *l)
 {
     size_t count = (size_t)(l->last + 1 - l->first);
     if (l->head + count < l->capacity) {
@@ -55,7 +55,7 @@ void raft_log_append(struct raft_log *l, const struct raft_entry *e)
 {
     CHECK(e->index == l->last + 1, "entry %lu after %lu", (unsigned long)e->index, (unsigned long)l->last);
     CHECK(e->term >= raft_log_term(l, l->last));
-    make_room(l);
+    ensure_capacity(l);
     l->slots[l->head + (size_t)(e->index - l->first)] = *e;
     l->last = e->index;
     if (e->data != NULL) {

@@ -56,7 +56,7 @@ static void release_members(struct raft *r, const struct member *stay, size_t co
         }
     }
     free(r->members);
-    free(r->quorum_room);
+    free(r->quorum_scratch);
 }
 
 void raft_build_members(struct raft *r)
@@ -71,7 +71,7 @@ void raft_build_members(struct raft *r)
     release_members(r, members, count);
     r->members = members;
     r->member_count = count;
-    r->quorum_room = mem_alloc(most * sizeof *r->quorum_room);
+    r->quorum_scratch = mem_alloc(most * sizeof *r->quorum_scratch);
     r->fetch_next = 0;
 }
 

@@ -25,7 +25,7 @@ static uint64_t with_learners(const struct raft *r, const uint64_t *values,
 static uint64_t majority_value(const struct raft *r, const struct raft_ids *voters,
                                uint64_t (*value_of)(const struct raft *r, const struct member *m))
 {
-    uint64_t *values = r->quorum_room;
+    uint64_t *values = r->quorum_scratch;
     for (size_t i = 0; i < voters->count; i++) {
         const struct member *m = raft_member(r, voters->ids[i]);
         uint64_t value = m == NULL ? 0 : value_of(r, m);
@@ -84,7 +84,7 @@ static uint64_t has_free_space(const struct raft *r, const struct member *m)
     return m->progress.id == r->id ? !r->full : m->heard && !m->progress.full;
 }
 
-bool raft_quorum_has_room(struct raft *r)
+bool raft_quorum_has_space(struct raft *r)
 {
     return raft_quorum_of(r, has_free_space);
 }

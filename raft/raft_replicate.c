@@ -88,7 +88,7 @@ static bool tells_commit(struct raft *r, const struct member *m)
 
 static void send_appends(struct raft *r, struct member *m)
 {
-    if (m->progress.full && !raft_quorum_full(r) && r->counts_without_room == 0) {
+    if (m->progress.full && !raft_quorum_full(r) && r->checks_without_space == 0) {
         return; /* its disk is full, and the quorum does not need it */
     }
     while (!m->paused && m->progress.state != RAFT_SNAPSHOT) {

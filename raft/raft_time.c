@@ -175,7 +175,7 @@ static void check_quorum(struct raft *r)
         raft_become_follower(r, r->term, RAFT_NONE);
         return;
     }
-    raft_count_room(r);
+    raft_check_space(r);
     for (size_t i = 0; i < r->member_count; i++) {
         r->members[i].heard = false;
     }

@@ -36,7 +36,7 @@ void raft_step_heartbeat_response(struct raft *r, const struct raft_message *m)
     if (r->role != RAFT_LEADER || from == NULL) {
         return;
     }
-    raft_room_told(from, m->reject);
+    raft_space_reported(from, m->reject);
     from->fitness = m->reject_hint;
     from->has_fitness = true;
     from->paused = false;

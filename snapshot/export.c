@@ -42,7 +42,7 @@ struct snapshot_export {
 static void put(struct page_tree_sink *sink, const void *data, size_t len)
 {
     struct snapshot_export *e = (struct snapshot_export *)sink;
-    size_t room = e->cap - e->len, n = len < room ? len : room;
+    size_t available = e->cap - e->len, n = len < available ? len : available;
     if (n > 0) {
         memcpy(e->out + e->len, data, n);
         e->len += n;

@@ -105,7 +105,7 @@ static void open_remove(struct slabs_block **open, struct slabs_block *block)
     *(block->before == NULL ? open : &block->before->next) = block->next;
 }
 
-static bool has_room(const struct slabs_block *block, size_t size)
+static bool has_free_slot(const struct slabs_block *block, size_t size)
 {
     return block->free != NULL || block->fresh + size <= SLABS_BLOCK;
 }
@@ -137,7 +137,7 @@ void *slabs_alloc(struct slabs *slabs, size_t size)
         block->fresh += (uint32_t)size;
     }
     block->used++;
-    if (!has_room(block, size)) {
+    if (!has_free_slot(block, size)) {
         open_remove(open, block);
     }
     return object;
@@ -155,11 +155,11 @@ void slabs_free(struct slabs *slabs, void *object, size_t size)
     }
     struct slabs_block **open = &slabs->open[size / SLABS_STEP];
     struct slabs_block *block = (struct slabs_block *)((uintptr_t)object & ~(uintptr_t)(SLABS_BLOCK - 1));
-    bool had_room = has_room(block, size);
+    bool had_free_slot = has_free_slot(block, size);
     CHECK(block->used > 0, "an object is given back twice");
     /* Release an empty block, unless it is the only one of its size with free space: it would soon be needed again. */
     if (--block->used == 0 && *open != NULL && !(*open == block && block->next == NULL)) {
-        if (had_room) {
+        if (had_free_slot) {
             open_remove(open, block);
         }
         block_give_back(slabs, block);
@@ -167,7 +167,7 @@ void slabs_free(struct slabs *slabs, void *object, size_t size)
     }
     *(struct slabs_object *)object = (struct slabs_object){.next = block->free};
     block->free = object;
-    if (!had_room) {
+    if (!had_free_slot) {
         open_add(open, block);
     }
 }

@@ -34,7 +34,7 @@ static void retry_later(struct listener *l)
 
 /* --- logging connections that wait at the limit ------------------------------------------------------------------- */
 
-static bool no_room(const struct listener *l)
+static bool at_limit(const struct listener *l)
 {
     return full(l) || loop_full(l->loop) || l->starved;
 }
@@ -42,7 +42,7 @@ static bool no_room(const struct listener *l)
 static bool somebody_waits(const struct listener *l)
 {
     struct pollfd queue = {.fd = l->fd.fd, .events = POLLIN};
-    return no_room(l) && poll(&queue, 1, 0) == 1;
+    return at_limit(l) && poll(&queue, 1, 0) == 1;
 }
 
 static void look_later(struct listener *l)
@@ -68,7 +68,7 @@ static void on_look(struct loop_timer *timer)
                  log_duration("took", (l->waited_ms - l->told_ms) * 1000000));
         l->told_ms = 0;
     }
-    if (l->told_ms != 0 || no_room(l)) {
+    if (l->told_ms != 0 || at_limit(l)) {
         look_later(l);
     }
 }
@@ -80,7 +80,7 @@ static void watch(struct listener *l)
     if (l->closed) {
         return;
     }
-    if (no_room(l) && l->look.node.slot == 0) {
+    if (at_limit(l) && l->look.node.slot == 0) {
         look_later(l);
     }
     bool waits = l->paused || full(l) || l->retry.node.slot != 0;

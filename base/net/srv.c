@@ -43,9 +43,9 @@ bool srv_parse(struct arena *arena, struct bytes message, struct srv_list *out)
     if (message.len > UINT16_MAX || ns_initparse(message.data, (int)message.len, &parsed) != 0) {
         return false;
     }
-    size_t room = ns_msg_count(parsed, ns_s_an);
-    out->items = arena_alloc(arena, (room + 1) * sizeof *out->items);
-    for (size_t i = 0; i < room; i++) {
+    size_t capacity = ns_msg_count(parsed, ns_s_an);
+    out->items = arena_alloc(arena, (capacity + 1) * sizeof *out->items);
+    for (size_t i = 0; i < capacity; i++) {
         if (ns_parserr(&parsed, ns_s_an, (int)i, &record) != 0) {
             out->count = 0;
             return false;

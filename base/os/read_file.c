@@ -16,8 +16,8 @@ int read_file(const char *path, size_t max_bytes, struct buffer *out, const char
         return errno;
     }
     while (!feof(file) && !ferror(file) && out->len <= max_bytes) {
-        uint8_t *room = buffer_reserve(out, READ_BYTES);
-        out->len += fread(room, 1, READ_BYTES, file);
+        uint8_t *dest = buffer_reserve(out, READ_BYTES);
+        out->len += fread(dest, 1, READ_BYTES, file);
     }
     int error = ferror(file) ? errno : out->len > max_bytes ? EFBIG : 0;
     fclose(file);

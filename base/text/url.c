@@ -128,11 +128,11 @@ const char *url_list_of(struct arena *arena, char *const *texts, size_t count, s
 
 const char *url_list_parse(struct arena *arena, const char *text, struct url_list *out)
 {
-    size_t room = 1;
+    size_t capacity = 1;
     for (const char *p = text; *p != '\0'; p++) {
-        room += *p == ',';
+        capacity += *p == ',';
     }
-    *out = (struct url_list){.items = arena_zalloc(arena, room * sizeof *out->items)};
+    *out = (struct url_list){.items = arena_zalloc(arena, capacity * sizeof *out->items)};
     for (const char *p = text;; p++) {
         size_t len = strcspn(p, ",");
         const char *error = add_url(arena, p, len, out);

@@ -147,9 +147,9 @@ void sim_check_watches_progress(struct sim *s);
 
 /* --- liveness ----------------------------------------------------------------------------------------------------- */
 
-/* Calm begins. room_ms: some disks stay full, a majority's are not, and so long it may take until something is stored
+/* Calm begins. space_ms: some disks stay full, a majority's are not, and so long it may take until something is stored
  * for a client; 0 = none is full. */
-void sim_check_liveness_expect(struct sim *s, uint64_t within_ms, uint64_t room_ms);
+void sim_check_liveness_expect(struct sim *s, uint64_t within_ms, uint64_t space_ms);
 void sim_check_liveness_cancel(struct sim *s); /* the next storm begins */
 void sim_check_liveness(struct sim *s);        /* after each moment */
 
@@ -179,8 +179,8 @@ struct sim_check {
 
     uint64_t heal_from_ms, heal_until_ms; /* 0 = not waiting */
     size_t repair_lost_log_count;
-    uint64_t room_until_ms,
-        room_stored; /* until when a client's write must succeed while a few disks are full; 0 = not waiting */
+    uint64_t space_until_ms,
+        space_stored; /* until when a client's write must succeed while a few disks are full; 0 = not waiting */
 };
 
 void sim_check_init(struct sim *s);

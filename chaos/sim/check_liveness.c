@@ -3,23 +3,23 @@
  * disks have stayed full it must also have stored something for a client: the others are a quorum. */
 #include "chaos/sim/sim_impl.h"
 
-void sim_check_liveness_expect(struct sim *s, uint64_t within_ms, uint64_t room_ms)
+void sim_check_liveness_expect(struct sim *s, uint64_t within_ms, uint64_t space_ms)
 {
     struct sim_check *c = &s->check;
     c->heal_from_ms = s->now_ms;
     c->heal_until_ms = s->now_ms + within_ms;
     c->repair_lost_log_count = c->log_count;
-    c->room_until_ms = room_ms == 0 ? 0 : s->now_ms + room_ms;
-    c->room_stored = c->model.stored;
+    c->space_until_ms = space_ms == 0 ? 0 : s->now_ms + space_ms;
+    c->space_stored = c->model.stored;
 }
 
 void sim_check_liveness_cancel(struct sim *s)
 {
-    s->check.heal_until_ms = s->check.room_until_ms = 0;
+    s->check.heal_until_ms = s->check.space_until_ms = 0;
 }
 
 /* Members may have been added or removed since. Without a leader, the most advanced member knows the voters. */
-static bool majority_has_room(struct sim *s)
+static bool majority_has_space(struct sim *s)
 {
     const struct sim_member *informed = sim_leader(s);
     informed = informed != NULL ? informed : sim_best_informed(s);
@@ -27,12 +27,12 @@ static bool majority_has_room(struct sim *s)
         return true;
     }
     const struct raft_ids *voters = &raft_conf(informed->raft)->voters;
-    size_t with_room = 0;
+    size_t with_space = 0;
     for (size_t i = 0; i < voters->count; i++) {
         const struct sim_member *m = sim_member_of(s, voters->ids[i]);
-        with_room += m != NULL && m->state == SIM_UP && !m->full;
+        with_space += m != NULL && m->state == SIM_UP && !m->full;
     }
-    return with_room > voters->count / 2;
+    return with_space > voters->count / 2;
 }
 
 static bool committed(struct sim *s)
@@ -59,19 +59,19 @@ static bool committed(struct sim *s)
 static bool stored(struct sim *s)
 {
     struct sim_check *c = &s->check;
-    if (c->room_until_ms == 0 || c->model.stored > c->room_stored) {
-        c->room_until_ms = 0;
+    if (c->space_until_ms == 0 || c->model.stored > c->space_stored) {
+        c->space_until_ms = 0;
         return true;
     }
-    if (s->now_ms <= c->room_until_ms) {
+    if (s->now_ms <= c->space_until_ms) {
         return false;
     }
-    if (majority_has_room(s)) {
+    if (majority_has_space(s)) {
         sim_tell(s);
         sim_fail(s, "nothing was stored for %llu ms, though a majority has room",
                  (unsigned long long)(s->now_ms - c->heal_from_ms));
     }
-    c->room_until_ms = 0;
+    c->space_until_ms = 0;
     return true;
 }
 
@@ -80,7 +80,7 @@ void sim_check_liveness(struct sim *s)
     if (s->episodes.quorum_at_risk) {
         sim_check_liveness_cancel(s);
     }
-    if ((s->check.heal_until_ms != 0 || s->check.room_until_ms != 0) && committed(s) && stored(s)) {
+    if ((s->check.heal_until_ms != 0 || s->check.space_until_ms != 0) && committed(s) && stored(s)) {
         sim_nemesis_healed(s);
     }
 }

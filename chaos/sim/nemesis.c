@@ -8,7 +8,7 @@
 
 #define MOST_LATENCY_MS 2
 #define HEAL_WITHIN_MS (6 * SIM_ELECTION_MS)
-#define ROOM_WITHIN_MS (15 * SIM_ELECTION_MS) /* elections, the others' room counted, alarms taken back */
+#define SPACE_WITHIN_MS (15 * SIM_ELECTION_MS) /* elections, the others' room counted, alarms taken back */
 
 static const enum sim_fault KINDS[] = {
     SIM_KILL, SIM_ALL_DOWN, SIM_PAUSE,    SIM_STALL,     SIM_DRIFT,  SIM_ISOLATE,   SIM_SPLIT, SIM_ONE_WAY,
@@ -295,9 +295,9 @@ static void change_over(struct sim *s)
         s->nemesis.turn_ms = s->now_ms + sim_between(s, 2000, 20000);
     } else {
         mend(s);
-        uint64_t room = leave_some_full(s) ? ROOM_WITHIN_MS : 0;
-        sim_check_liveness_expect(s, HEAL_WITHIN_MS, room);
-        s->nemesis.turn_ms = s->now_ms + HEAL_WITHIN_MS + room + 500; /* sooner once it has healed */
+        uint64_t space_ms = leave_some_full(s) ? SPACE_WITHIN_MS : 0;
+        sim_check_liveness_expect(s, HEAL_WITHIN_MS, space_ms);
+        s->nemesis.turn_ms = s->now_ms + HEAL_WITHIN_MS + space_ms + 500; /* sooner once it has healed */
     }
 }
 

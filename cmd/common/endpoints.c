@@ -56,11 +56,11 @@ const char *endpoints_find(struct session *s, const char *const **out, size_t *c
         if (error != NULL) {
             return arena_printf(&s->call->arena, "failed to fetch endpoints from etcd cluster member list: %s", error);
         }
-        size_t room = 1;
+        size_t capacity = 1;
         for (size_t i = 0; i < members->n_members; i++) {
-            room += members->members[i]->n_clienturls;
+            capacity += members->members[i]->n_clienturls;
         }
-        const char **urls = arena_zalloc(&s->call->arena, room * sizeof *urls);
+        const char **urls = arena_zalloc(&s->call->arena, capacity * sizeof *urls);
         for (size_t i = 0, n = 0; i < members->n_members; i++) {
             n += endpoints_of_member(s, members->members[i], urls + n);
         }

@@ -153,8 +153,8 @@ static ProtobufCBinaryData read_all(struct arena *arena, FILE *input)
     struct buffer text = {0};
     size_t got;
     do {
-        uint8_t *room = buffer_reserve(&text, 65536);
-        got = fread(room, 1, 65536, input);
+        uint8_t *dest = buffer_reserve(&text, 65536);
+        got = fread(dest, 1, 65536, input);
         text.len += got;
     } while (got > 0 && !feof(input)); /* on a terminal, another read after EOF would block */
     struct bytes copy = arena_copy(arena, buffer_bytes(&text));

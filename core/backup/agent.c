@@ -192,10 +192,10 @@ void backup_agent_free(struct backup_agent *agent)
     free(agent);
 }
 
-void backup_agent_set_room(struct backup_agent *agent, bool has_room)
+void backup_agent_set_space(struct backup_agent *agent, bool has_space)
 {
     if (agent->archiver != NULL) {
-        archiver_set_room(agent->archiver, has_room);
+        archiver_set_space(agent->archiver, has_space);
     }
 }
 

@@ -83,7 +83,7 @@ void backup_agent_turn(struct backup_agent *agent);
 /* After each turn of the core: notices new entries, and a change of leader or lineage. Cheap. */
 void backup_agent_watch(struct backup_agent *agent);
 /* Reports whether the WAL's disk has free space. Only then are WAL segments kept for the archive. */
-void backup_agent_set_room(struct backup_agent *agent, bool has_room);
+void backup_agent_set_space(struct backup_agent *agent, bool has_space);
 
 /* POST requests from other members. Returns the HTTP status; with 200, *response is in the arena. */
 #define BACKUP_ORDER_PATH "/kedge/backup"

@@ -119,7 +119,7 @@ void archiver_told(struct archiver *archiver, uint64_t lineage,
                    uint64_t index); /* by orders_announce on another member */
 void archiver_stop(struct archiver *archiver);
 bool archiver_flush(struct archiver *archiver);
-void archiver_set_room(struct archiver *archiver, bool has_room);
+void archiver_set_space(struct archiver *archiver, bool has_space);
 uint64_t archiver_lag_ms(const struct archiver *archiver);
 void archiver_free(struct archiver *archiver);
 

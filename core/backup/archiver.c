@@ -37,7 +37,7 @@ struct archiver {
     uint64_t turn_ms;          /* what the last turn returned */
     uint64_t led_term;         /* the term of the last round, if this member led it; otherwise 0 */
     uint64_t round_bytes;      /* wal_written_bytes at the last round */
-    bool has_room;
+    bool has_space;
     enum { FLUSH_NONE, FLUSH_RUNNING, FLUSH_OVER } flush;
 
     struct core_request barrier;
@@ -104,12 +104,12 @@ static struct archiver *of_job(struct backup_job *job)
 static void hold_wal(struct archiver *a)
 {
     const struct backup_agent_config *config = &a->agent->config;
-    wal_hold(config->wal, a->has_room ? a->archived_index : UINT64_MAX, config->archive_hold_bytes);
+    wal_hold(config->wal, a->has_space ? a->archived_index : UINT64_MAX, config->archive_hold_bytes);
 }
 
-void archiver_set_room(struct archiver *a, bool has_room)
+void archiver_set_space(struct archiver *a, bool has_space)
 {
-    a->has_room = has_room;
+    a->has_space = has_space;
     hold_wal(a);
 }
 
@@ -482,7 +482,7 @@ struct archiver *archiver_new(struct backup_agent *agent)
     /* A round takes time too, so it starts a second early. */
     a->interval_ms = interval_ms > 2 * SECOND_MS ? interval_ms - SECOND_MS : interval_ms;
     a->paused_until_ms = agent_now_ms(agent) + SECOND_MS;
-    archiver_set_room(a, true);
+    archiver_set_space(a, true);
     return a;
 }
 

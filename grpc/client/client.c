@@ -500,22 +500,22 @@ void client_call_released(struct client_call *call)
 
 void client_send(struct client_call *call, struct bytes message)
 {
-    uint8_t *room = outgoing_reserve(&call->out, FRAME_HEAD + message.len);
-    frame_put_head(room, false, (uint32_t)message.len);
+    uint8_t *dest = outgoing_reserve(&call->out, FRAME_HEAD + message.len);
+    frame_put_head(dest, false, (uint32_t)message.len);
     if (message.len > 0) {
-        memcpy(room + FRAME_HEAD, message.data, message.len);
+        memcpy(dest + FRAME_HEAD, message.data, message.len);
     }
-    client_keep(call, bytes_of(room, FRAME_HEAD + message.len));
+    client_keep(call, bytes_of(dest, FRAME_HEAD + message.len));
     client_wire_wake(call);
 }
 
 void client_send_message(struct client_call *call, const ProtobufCMessage *message)
 {
     size_t size = pb_size(message);
-    uint8_t *room = outgoing_reserve(&call->out, FRAME_HEAD + size);
-    frame_put_head(room, false, (uint32_t)size);
-    pb_write(message, room + FRAME_HEAD, size);
-    client_keep(call, bytes_of(room, FRAME_HEAD + size));
+    uint8_t *dest = outgoing_reserve(&call->out, FRAME_HEAD + size);
+    frame_put_head(dest, false, (uint32_t)size);
+    pb_write(message, dest + FRAME_HEAD, size);
+    client_keep(call, bytes_of(dest, FRAME_HEAD + size));
     client_wire_wake(call);
 }
 

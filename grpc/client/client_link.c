@@ -123,8 +123,8 @@ void client_link_on_goaway(struct client_link *link, const nghttp2_goaway *why)
 /* Returns true if the server does not speak HTTP/2. Its first frame must be SETTINGS; the type is the fourth byte. */
 static bool is_stranger(struct client_link *link, struct bytes in)
 {
-    size_t room = sizeof link->first - link->first_len;
-    size_t n = in.len < room ? in.len : room;
+    size_t available = sizeof link->first - link->first_len;
+    size_t n = in.len < available ? in.len : available;
     memcpy(link->first + link->first_len, in.data, n);
     link->first_len += n;
     return link->first_len > 3 && link->first[3] != NGHTTP2_SETTINGS;

@@ -299,10 +299,10 @@ static nghttp2_nv nv(struct bytes name, struct bytes value, uint8_t flags)
     return (nghttp2_nv){(uint8_t *)(uintptr_t)name.data, (uint8_t *)(uintptr_t)value.data, name.len, value.len, flags};
 }
 
-static size_t put_metadata(const struct client_header *h, nghttp2_nv *out, size_t room)
+static size_t put_metadata(const struct client_header *h, nghttp2_nv *out, size_t capacity)
 {
     size_t n = 0;
-    for (; h != NULL && n < room; h = h->next) {
+    for (; h != NULL && n < capacity; h = h->next) {
         out[n++] = nv(h->name, h->value, NGHTTP2_NV_FLAG_NONE);
     }
     return n;

@@ -250,7 +250,7 @@ static void find_leader(struct lock_queue *c)
     lock_queue_read(c, lock_queue_oldest(c), found);
 }
 
-static void has_room(struct call *call)
+static void on_writable(struct call *call)
 {
     struct lock_queue *c = call->state;
     local_watch_hold(&c->watch, false);
@@ -259,7 +259,7 @@ static void has_room(struct call *call)
 static void observe(void *service, struct call *call, const ProtobufCMessage *message)
 {
     struct lock_queue *c = lock_queue_new(service, call, ((const V3electionpb__LeaderRequest *)message)->name);
-    c->on_writable = has_room;
+    c->on_writable = on_writable;
     find_leader(c);
 }
 

@@ -213,7 +213,7 @@ const char *overview_role(const Kedgepb__MemberOverview *m, uint64_t leader)
                                   : "follower";
 }
 
-static const char *room(struct paper *p, const Kedgepb__Vitals *said)
+static const char *size_of_quota(struct paper *p, const Kedgepb__Vitals *said)
 {
     const char *size = human_bytes(&p->arena, said->size);
     return said->quota == 0 ? size : arena_printf(&p->arena, "%s of %s", size, human_bytes(&p->arena, said->quota));
@@ -272,7 +272,7 @@ static void print_members(struct paper *p, const Kedgepb__Overview *o)
             cells[4] = pace(p, said->syncs);
             cells[5] = pace(p, said->writes);
             cells[6] = said->writes == NULL ? "" : number(p, said->writes->per_s);
-            cells[7] = room(p, said);
+            cells[7] = size_of_quota(p, said);
             cells[8] = said->version;
         }
     }

@@ -364,10 +364,10 @@ int kv_hash_cached(const struct kv *kv, int64_t revision, struct kv_hash_result 
     return revision > kv->revision ? ERR_FUTURE_REV : ERR_ABSENT;
 }
 
-size_t kv_compact_hashes(const struct kv *kv, int64_t after, struct kv_hash_result *out, size_t room)
+size_t kv_compact_hashes(const struct kv *kv, int64_t after, struct kv_hash_result *out, size_t capacity)
 {
     size_t count = 0;
-    for (size_t i = kv->compactions.hash_count; i > 0 && count < room; i--) {
+    for (size_t i = kv->compactions.hash_count; i > 0 && count < capacity; i--) {
         const struct compact_hash *cached = &kv->compactions.hashes[i - 1];
         if (cached->revision > after) {
             out[count++] = left_by(kv, cached);

@@ -247,8 +247,8 @@ bool kv_get(struct kv *kv, const Etcdserverpb__RangeRequest *request, struct are
             return false;
         }
         *error = result;
-        uint8_t *room = arena_alloc(arena, around + row->len + around);
-        *row = *error != 0 ? (struct bytes){0} : bytes_of(memcpy(room + around, row->data, row->len), row->len);
+        uint8_t *block = arena_alloc(arena, around + row->len + around);
+        *row = *error != 0 ? (struct bytes){0} : bytes_of(memcpy(block + around, row->data, row->len), row->len);
         row_reader_end(&rows);
     }
     kv->counts.ranges++;

@@ -24,8 +24,8 @@ static bool parse_now(const char *answer, int64_t *out_ns)
 static void on_data(struct http1_client *client, struct bytes data)
 {
     struct probe *probe = client->owner;
-    size_t room = sizeof probe->answer - 1 - probe->answer_len;
-    size_t n = data.len < room ? data.len : room;
+    size_t available = sizeof probe->answer - 1 - probe->answer_len;
+    size_t n = data.len < available ? data.len : available;
     memcpy(probe->answer + probe->answer_len, data.data, n);
     probe->answer_len += n;
 }

@@ -78,7 +78,7 @@ static void on_done(struct http1_client *client, const char *failure)
     }
 }
 
-static ssize_t on_room(struct http1_client *client, uint8_t *out, size_t cap)
+static ssize_t fill_body(struct http1_client *client, uint8_t *out, size_t cap)
 {
     struct outgoing_snapshot *snapshot = client->owner;
     size_t left = snapshot->envelope.len - snapshot->envelope_sent;
@@ -134,7 +134,7 @@ void peer_send_snapshot(struct peer_transport *t, const struct raft_message *m, 
     *snapshot = (struct outgoing_snapshot){.transport = t, .to = m->to, .at = m->snapshot, .source = source};
     snapshot->refusal.fire = on_refusal;
     snapshot->client =
-        (struct http1_client){.loop = t->config.loop, .owner = snapshot, .on_room = on_room, .on_done = on_done};
+        (struct http1_client){.loop = t->config.loop, .owner = snapshot, .fill_body = fill_body, .on_done = on_done};
     list_push_back(&t->snapshots_out, &snapshot->node);
     t->snapshot_out_count++;
     source->transfer = snapshot;

@@ -83,8 +83,8 @@ static void on_head(struct http1_client *client)
 
 static void keep_answer(struct stream_in *in, struct bytes data)
 {
-    size_t room = sizeof in->answer - 1 - in->answer_len;
-    size_t n = data.len < room ? data.len : room;
+    size_t available = sizeof in->answer - 1 - in->answer_len;
+    size_t n = data.len < available ? data.len : available;
     memcpy(in->answer + in->answer_len, data.data, n);
     in->answer_len += n;
 }

@@ -61,7 +61,7 @@ static bool next_message(struct stream_out *out)
     return true;
 }
 
-static size_t on_room(struct http1_request *request, uint8_t *buffer, size_t cap)
+static size_t fill_body(struct http1_request *request, uint8_t *buffer, size_t cap)
 {
     struct stream_out *out = request->state;
     size_t n = 0;
@@ -140,7 +140,7 @@ void stream_out_attach(struct stream_out *out, struct http1_request *request)
     out->sent_bytes = http1_sent_bytes(request);
     request->state = out;
     request->on_abort = on_abort;
-    request->on_room = on_room;
+    request->fill_body = fill_body;
     stream_in_heard_from(&out->peer->in[out->kind]);
     http1_stream_begin(request, 200, NULL);
     http1_urgent(request, PEER_DEADLINE_MS);

@@ -13,8 +13,8 @@ struct wal_excerpt {
     struct raft_position before; /* the entry before the first; term 0 = the WAL does not have it */
     struct raft_position last;
 
-    uint8_t *room; /* private buffer, reused for the next excerpt */
-    size_t room_bytes;
+    uint8_t *buffer; /* private buffer, reused for the next excerpt */
+    size_t buffer_capacity;
 };
 void wal_excerpt_free(struct wal_excerpt *x); /* leaves it empty and valid */
 

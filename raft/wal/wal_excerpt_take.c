@@ -14,14 +14,14 @@
 #include <sys/mman.h>
 
 enum {
-    HEAD_ROOM = 2 * WAL_FS_BLOCK,
+    HEAD_RESERVE = 2 * WAL_FS_BLOCK,
     HEAD_MIN = 256,        /* an upper bound on the header without filler */
     FIRST_READ = 64 << 10, /* reads start small, because there may be few new entries */
     LARGEST_READ = 1 << 20,
-    END_ROOM = 64,
+    END_RESERVE = 64,
     LARGE_PAGE = 2 << 20,
-    SMALL_ROOM = 1 << 20, /* few distinct buffer sizes, because the kernel must zero new memory */
-    USUAL_ROOM = 12 << 20,
+    SMALL_BUFFER = 1 << 20, /* few distinct buffer sizes, because the kernel must zero new memory */
+    USUAL_BUFFER = 12 << 20,
 };
 
 struct taking {
@@ -74,7 +74,7 @@ static uint32_t crc_before(uint32_t crc, struct bytes data)
  * length. */
 static void make_head(const struct taking *t, struct wal_metadata metadata, size_t filling, struct buffer *out)
 {
-    static const uint8_t zeroes[HEAD_ROOM];
+    static const uint8_t zeroes[HEAD_RESERVE];
     struct buffer ids = {0}, position = {0};
     wire_append_number(&ids, 1, metadata.node_id);
     wire_append_number(&ids, 2, metadata.cluster_id);
@@ -101,7 +101,7 @@ static void put_head(struct taking *t, struct wal_metadata metadata)
         CHECK(filling > 0);
         make_head(t, metadata, filling, &head);
     }
-    memcpy(t->x->room + begin, head.data, len);
+    memcpy(t->x->buffer + begin, head.data, len);
     buffer_free(&head);
     t->begin = begin;
 }
@@ -114,9 +114,9 @@ static void put_end(struct taking *t)
     const struct raft_hard_state last = {.term = x->last.term, .commit = x->last.index};
     struct bytes data = bytes_of(state, raft_hard_state_encode(state, last));
     append_record(&record, WAL_RECORD_STATE, crc32c(t->end_crc, data.data, data.len), data);
-    CHECK(record.len <= END_ROOM);
-    memcpy(x->room + t->end, record.data, record.len);
-    x->segment = bytes_of(x->room + t->begin, t->end + record.len - t->begin);
+    CHECK(record.len <= END_RESERVE);
+    memcpy(x->buffer + t->end, record.data, record.len);
+    x->segment = bytes_of(x->buffer + t->begin, t->end + record.len - t->begin);
     buffer_free(&record);
 }
 
@@ -126,33 +126,33 @@ static void put_end(struct taking *t)
 static uint8_t *allocate(size_t bytes)
 {
     size_t alignment = bytes < LARGE_PAGE ? WAL_FS_BLOCK : LARGE_PAGE;
-    uint8_t *room = aligned_alloc(alignment, (bytes + alignment - 1) / alignment * alignment);
-    CHECK(room != NULL);
+    uint8_t *buffer = aligned_alloc(alignment, (bytes + alignment - 1) / alignment * alignment);
+    CHECK(buffer != NULL);
     if (alignment == LARGE_PAGE) {
-        (void)madvise(room, bytes, MADV_HUGEPAGE);
+        (void)madvise(buffer, bytes, MADV_HUGEPAGE);
     }
-    return room;
+    return buffer;
 }
 
-static void make_room(struct wal_excerpt *x, size_t filled, size_t more)
+static void ensure_capacity(struct wal_excerpt *x, size_t filled, size_t more)
 {
-    size_t wanted = filled + more + END_ROOM + WAL_EXCERPT_SPARE;
-    if (wanted > x->room_bytes) {
-        x->room_bytes = wanted < SMALL_ROOM ? SMALL_ROOM : wanted < USUAL_ROOM ? USUAL_ROOM : 2 * wanted;
-        uint8_t *room = allocate(x->room_bytes);
-        if (x->room != NULL) {
-            memcpy(room, x->room, filled);
+    size_t wanted = filled + more + END_RESERVE + WAL_EXCERPT_SPARE;
+    if (wanted > x->buffer_capacity) {
+        x->buffer_capacity = wanted < SMALL_BUFFER ? SMALL_BUFFER : wanted < USUAL_BUFFER ? USUAL_BUFFER : 2 * wanted;
+        uint8_t *buffer = allocate(x->buffer_capacity);
+        if (x->buffer != NULL) {
+            memcpy(buffer, x->buffer, filled);
         }
-        free(x->room);
-        x->room = room;
+        free(x->buffer);
+        x->buffer = buffer;
     }
 }
 
 static int read_more(struct taking *t)
 {
     size_t got;
-    make_room(t->x, t->filled, t->read_bytes);
-    int error = t->file->fs->read(t->file, t->x->room + t->filled, t->read_bytes, t->read_at, &got);
+    ensure_capacity(t->x, t->filled, t->read_bytes);
+    int error = t->file->fs->read(t->file, t->x->buffer + t->filled, t->read_bytes, t->read_at, &got);
     if (error != 0 || got == 0) {
         return error != 0 ? fault(t, wal_read_error(error), strerror(-error))
                           : fault(t, ERR_IO, "the segment is truncated");
@@ -179,14 +179,14 @@ static int next_frame(struct taking *t, uint64_t *type)
     struct wal_record record;
     uint64_t n, pad;
     int error = ensure_buffered(t, 8);
-    if (error == 0 && !wal_record_length(get_le64(t->x->room + t->at), &n, &pad)) {
+    if (error == 0 && !wal_record_length(get_le64(t->x->buffer + t->at), &n, &pad)) {
         error = fault(t, ERR_CORRUPT_DATA, "a record has an invalid length field");
     }
     error = error != 0 ? error : ensure_buffered(t, 8 + n + pad);
     if (error != 0) {
         return error;
     }
-    if (wal_record_decode(bytes_of(t->x->room + t->at + 8, (size_t)n), &record) != 0 ||
+    if (wal_record_decode(bytes_of(t->x->buffer + t->at + 8, (size_t)n), &record) != 0 ||
         crc32c(t->crc, record.data.data, record.data.len) != record.crc) {
         return fault(t, ERR_CORRUPT_DATA, "a record's checksum doesn't match");
     }
@@ -211,8 +211,8 @@ static int open_segment(struct taking *t, const struct wal_mark *mark)
     t->crc = mark->crc;
     t->read_at = mark->offset / WAL_FS_BLOCK * WAL_FS_BLOCK;
     t->read_bytes = FIRST_READ;
-    t->filled = HEAD_ROOM;
-    t->at = HEAD_ROOM + (size_t)(mark->offset - t->read_at);
+    t->filled = HEAD_RESERVE;
+    t->at = HEAD_RESERVE + (size_t)(mark->offset - t->read_at);
     int error = fs->open(fs, path, WAL_FS_DIRECT, &t->file);
     free(path);
     if (error != 0) {
@@ -298,7 +298,7 @@ int wal_excerpt_take(struct wal_excerpt *x, struct wal *w, struct wal_metadata m
                      size_t max_bytes, char **reason)
 {
     struct taking t = {.x = x, .w = w, .reason = reason};
-    *x = (struct wal_excerpt){.room = x->room, .room_bytes = x->room_bytes};
+    *x = (struct wal_excerpt){.buffer = x->buffer, .buffer_capacity = x->buffer_capacity};
     int error = take_entries(&t, from, to, max_bytes);
     if (error == 0) {
         put_head(&t, metadata);
@@ -312,6 +312,6 @@ int wal_excerpt_take(struct wal_excerpt *x, struct wal *w, struct wal_metadata m
 
 void wal_excerpt_free(struct wal_excerpt *x)
 {
-    free(x->room);
+    free(x->buffer);
     *x = (struct wal_excerpt){0};
 }

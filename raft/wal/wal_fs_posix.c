@@ -191,7 +191,7 @@ static int posix_write(struct wal_file *file, struct iovec *iov, size_t count, u
 
 /* Checks the free space first, because a failing fallocate takes all that is left. The backend's writes could fail
  * meanwhile, for no reason that is visible afterwards. */
-static bool room_for(int fd, uint64_t end)
+static bool has_space_for(int fd, uint64_t end)
 {
     struct stat st;
     uint64_t has = fstat(fd, &st) < 0 ? end : (uint64_t)st.st_blocks * 512;
@@ -203,7 +203,7 @@ static bool room_for(int fd, uint64_t end)
 static int posix_allocate(struct wal_file *file, uint64_t offset, uint64_t len)
 {
     int status;
-    if (!room_for(plain_fd(file), offset + len)) {
+    if (!has_space_for(plain_fd(file), offset + len)) {
         return -ENOSPC;
     }
     do {

@@ -181,7 +181,7 @@ static int fail_permanently(struct wal *w, const char *what, struct wal_name nam
 static int cut(struct wal *w);
 
 /* Allocates space for `bytes` more after the pending write. */
-static int make_room(struct wal *w, uint64_t bytes)
+static int allocate_space(struct wal *w, uint64_t bytes)
 {
     uint64_t end = w->offset + w->waiting_bytes + bytes;
     if (end <= w->allocated) {
@@ -209,14 +209,14 @@ static int make_room(struct wal *w, uint64_t bytes)
     if (status == 0 && w->next != NULL) {
         status = cut(w);
     }
-    return status != 0 ? status : make_room(w, bytes);
+    return status != 0 ? status : allocate_space(w, bytes);
 }
 
 /* Allocates `bytes` and adds the sync marker if one is due. Only one marker may follow a sync: a second one could
  * survive a crash that loses the first, and would make that torn write look like corruption. */
 static int begin_save(struct wal *w, uint64_t bytes)
 {
-    int error = make_room(w, WAL_MARKER_MAX + bytes);
+    int error = allocate_space(w, WAL_MARKER_MAX + bytes);
     if (error != 0) {
         wal_update_space(w);
         return error;

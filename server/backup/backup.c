@@ -69,28 +69,28 @@ static bool watch_core(struct loop_hook *hook)
 
 /* --- free space on the WAL's disk --------------------------------------------------------------------------------- */
 
-static void measure_room(struct loop_work *work)
+static void measure_space(struct loop_work *work)
 {
-    struct backup *backup = container_of(work, struct backup, room_work);
+    struct backup *backup = container_of(work, struct backup, space_work);
     struct statvfs disk;
-    backup->has_room = statvfs(backup->member->wal_dir, &disk) != 0 ||
-                       (uint64_t)disk.f_bavail * 100 >= (uint64_t)disk.f_blocks * FREE_PERCENT;
+    backup->has_space = statvfs(backup->member->wal_dir, &disk) != 0 ||
+                        (uint64_t)disk.f_bavail * 100 >= (uint64_t)disk.f_blocks * FREE_PERCENT;
 }
 
-static void room_measured(struct loop_work *work)
+static void space_measured(struct loop_work *work)
 {
-    struct backup *backup = container_of(work, struct backup, room_work);
+    struct backup *backup = container_of(work, struct backup, space_work);
     struct loop *loop = backup->member->loop;
-    if (backup->room_timer.fire != NULL) {
-        backup_agent_set_room(backup->agent, backup->has_room);
-        loop_timer_set(loop, &backup->room_timer, loop_now_ms(loop) + backup->settings.archive_interval_ms);
+    if (backup->space_timer.fire != NULL) {
+        backup_agent_set_space(backup->agent, backup->has_space);
+        loop_timer_set(loop, &backup->space_timer, loop_now_ms(loop) + backup->settings.archive_interval_ms);
     }
 }
 
-static void room_due(struct loop_timer *timer)
+static void space_check_due(struct loop_timer *timer)
 {
-    struct backup *backup = container_of(timer, struct backup, room_timer);
-    loop_work_start(backup->member->loop, &backup->room_work);
+    struct backup *backup = container_of(timer, struct backup, space_timer);
+    loop_work_start(backup->member->loop, &backup->space_work);
 }
 
 /* --- the peer port ------------------------------------------------------------------------------------------------ */
@@ -209,8 +209,8 @@ void backup_start(struct backup *backup, struct member *member, struct services 
         .member = member,
         .hook = {.run = watch_core},
         .timer = {.fire = timer_fired},
-        .room_timer = {.fire = room_due},
-        .room_work = {.run = measure_room, .done = room_measured},
+        .space_timer = {.fire = space_check_due},
+        .space_work = {.run = measure_space, .done = space_measured},
         .metrics = {.print = print_metrics}};
     read_settings(backup, config);
     size_t lanes = *config->backup_dir == '\0' ? 0 : config->backup_log_ns > 0 ? BACKUP_LANES : BACKUP_LANE_ARCHIVE;
@@ -222,7 +222,7 @@ void backup_start(struct backup *backup, struct member *member, struct services 
     loop_hook_add(member->loop, &backup->hook);
     backup_calls_register(backup, services);
     if (config->backup_log_ns > 0) {
-        room_due(&backup->room_timer);
+        space_check_due(&backup->space_timer);
     }
     backup_agent_turn(backup->agent);
 }
@@ -230,8 +230,8 @@ void backup_start(struct backup *backup, struct member *member, struct services 
 void backup_abort(struct backup *backup)
 {
     backup_agent_stop(backup->agent);
-    loop_timer_stop(backup->member->loop, &backup->room_timer);
-    backup->room_timer.fire = NULL;
+    loop_timer_stop(backup->member->loop, &backup->space_timer);
+    backup->space_timer.fire = NULL;
 }
 
 /* The member has left the cluster by now, so a slow destination delays only the exit. */

@@ -36,9 +36,9 @@ struct backup {
     struct loop_timer timer;
     uint64_t next_write_ns; /* earliest time of the next write; owned by the write thread */
 
-    struct loop_timer room_timer;
-    struct loop_work room_work;
-    bool has_room; /* owned by the pool thread while the job runs */
+    struct loop_timer space_timer;
+    struct loop_work space_work;
+    bool has_space; /* owned by the pool thread while the job runs */
 
     struct metrics_source metrics;
 };

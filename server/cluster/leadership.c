@@ -45,14 +45,14 @@ static void log_leader(uint64_t id, uint64_t before, const struct raft_status *s
     log_info(text, log_str("logger", "raft"));
 }
 
-static void log_room(const struct leadership *leadership, enum leadership_room room)
+static void log_disk_state(const struct leadership *leadership, enum leadership_disk disk)
 {
     const char *path = leadership->peers->member->config->data_dir;
-    if (room == ROOM_DEGRADED) {
+    if (disk == DISK_FULL_DEGRADED) {
         log_warn("no space left on this member's disk; it stands aside (accepts no new entries), and the cluster "
                  "continues without it",
                  log_str("data-dir", path), log_str("advice", "free disk space: the member catches up automatically"));
-    } else if (room == ROOM_NEEDED) {
+    } else if (disk == DISK_FULL_NEEDED) {
         log_warn("no space left on this member's disk, and the members with free space do not form a quorum; the "
                  "cluster rejects writes",
                  log_str("data-dir", path), log_str("advice", "free disk space: the alarm clears automatically"));
@@ -127,10 +127,10 @@ void leadership_log(struct leadership *leadership)
         log_leader(status.id, leadership->leader, &status);
         leadership->leader = status.leader;
     }
-    enum leadership_room room = !status.full ? ROOM_LEFT : status.degraded ? ROOM_DEGRADED : ROOM_NEEDED;
-    if (room != leadership->room) {
-        leadership->room = room;
-        log_room(leadership, room);
+    enum leadership_disk disk = !status.full ? DISK_HAS_SPACE : status.degraded ? DISK_FULL_DEGRADED : DISK_FULL_NEEDED;
+    if (disk != leadership->disk) {
+        leadership->disk = disk;
+        log_disk_state(leadership, disk);
     }
 }
 

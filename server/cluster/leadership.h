@@ -9,8 +9,12 @@ struct leadership {
     struct peers *peers;
     uint64_t leader, term; /* as last logged */
     enum raft_role role;
-    enum leadership_room { ROOM_LEFT, ROOM_DEGRADED, ROOM_NEEDED } room; /* state of this member's disk */
-    uint64_t transfers_begun, transfers_ended;                           /* priority_status counters, as last logged */
+    enum leadership_disk {
+        DISK_HAS_SPACE,
+        DISK_FULL_DEGRADED,
+        DISK_FULL_NEEDED
+    } disk;                                    /* state of this member's disk */
+    uint64_t transfers_begun, transfers_ended; /* priority_status counters, as last logged */
     /* the leadership transfer at shutdown */
     struct core_request request;
     uint64_t begun_ns;

@@ -62,11 +62,11 @@ static const char *add_member(struct config *c, const char *text, size_t len)
 
 const char *config_parse_members(struct config *c)
 {
-    size_t room = 1;
+    size_t capacity = 1;
     for (const char *p = c->initial_cluster; *p != '\0'; p++) {
-        room += *p == ',';
+        capacity += *p == ',';
     }
-    c->initial_members = arena_zalloc(&c->arena, room * sizeof *c->initial_members);
+    c->initial_members = arena_zalloc(&c->arena, capacity * sizeof *c->initial_members);
     c->initial_member_count = 0;
     for (const char *p = c->initial_cluster; *p != '\0'; p += *p == ',') {
         size_t len = strcspn(p, ",");

@@ -34,11 +34,11 @@ struct string_list flags_sorted_strings(const char **items, size_t count)
 
 static void parse_strings(struct arena *arena, const char *text, struct string_list *out)
 {
-    size_t room = 1;
+    size_t capacity = 1;
     for (const char *p = text; *p != '\0'; p++) {
-        room += *p == ',';
+        capacity += *p == ',';
     }
-    out->items = arena_alloc(arena, room * sizeof *out->items);
+    out->items = arena_alloc(arena, capacity * sizeof *out->items);
     out->count = 0;
     for (const char *p = text;; p++) {
         size_t len = strcspn(p, ",");

@@ -57,7 +57,7 @@ static void send_checksum(struct loop_timer *timer)
              log_uint("bytes", snapshot_stream_bytes(&upload->stream)),
              log_uint("took-ms", loop_now_ms(upload->member->loop) - upload->begun_ms));
     request->on_abort = NULL;
-    request->on_room = NULL;
+    request->fill_body = NULL;
     http1_stream_write(request, bytes_of(upload->stream.reading.checksum, SNAPSHOT_CHECKSUM));
     end(upload);
     http1_stream_end(request);
@@ -72,7 +72,7 @@ static void send_padding(struct loop_timer *timer)
     http1_stream_write(upload->request, bytes_of("", 1));
 }
 
-static size_t on_room(struct http1_request *request, uint8_t *out, size_t cap)
+static size_t fill_body(struct http1_request *request, uint8_t *out, size_t cap)
 {
     struct peer_upload *upload = request->state;
     ptrdiff_t len = snapshot_stream_read(&upload->stream, out, cap);
@@ -146,7 +146,7 @@ int peer_upload_start(struct peer_upload **slot, struct member *member, struct h
     *slot = upload;
     request->state = upload;
     request->on_abort = on_abort;
-    request->on_room = on_room;
+    request->fill_body = fill_body;
     http1_last(request);
     http1_stream_begin(request, 200, "application/octet-stream");
     send_padding(&upload->timer);

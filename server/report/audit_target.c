@@ -127,12 +127,12 @@ static size_t write_packets(int fd, struct bytes lines, int *error)
 static void lay_out(struct buffer *out, struct bytes lines, uint64_t size)
 {
     while (lines.len > 0) {
-        size_t room = PAGE - (size_t)((size + out->len) % PAGE);
-        if (lines.len <= room) {
+        size_t page_left = PAGE - (size_t)((size + out->len) % PAGE);
+        if (lines.len <= page_left) {
             buffer_append(out, lines.data, lines.len);
             return;
         }
-        const uint8_t *last = memrchr(lines.data, '\n', room);
+        const uint8_t *last = memrchr(lines.data, '\n', page_left);
         size_t whole = last == NULL ? 0 : (size_t)(last + 1 - lines.data);
         const uint8_t *end = memchr(lines.data + whole, '\n', lines.len - whole);
         size_t next = end == NULL ? lines.len - whole : (size_t)(end + 1 - lines.data) - whole;
@@ -143,10 +143,10 @@ static void lay_out(struct buffer *out, struct bytes lines, uint64_t size)
         }
         buffer_append(out, lines.data, whole);
         lines = bytes_skip(lines, whole);
-        if (room > whole) { /* pad after the newline; JSON readers skip the spaces */
-            uint8_t *blanks = buffer_reserve(out, room - whole);
-            memset(blanks, ' ', room - whole);
-            out->len += room - whole;
+        if (page_left > whole) { /* pad after the newline; JSON readers skip the spaces */
+            uint8_t *blanks = buffer_reserve(out, page_left - whole);
+            memset(blanks, ' ', page_left - whole);
+            out->len += page_left - whole;
         }
     }
 }

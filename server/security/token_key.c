@@ -219,9 +219,9 @@ static void numbers_of(const struct method *method, struct bytes der, struct buf
     ECDSA_SIG *pair = d2i_ECDSA_SIG(NULL, &at, (long)der.len);
     int size = number_bytes(method);
     CHECK(pair != NULL);
-    uint8_t *room = buffer_reserve(out, (size_t)size * 2);
-    CHECK(BN_bn2binpad(ECDSA_SIG_get0_r(pair), room, size) == size);
-    CHECK(BN_bn2binpad(ECDSA_SIG_get0_s(pair), room + size, size) == size);
+    uint8_t *dest = buffer_reserve(out, (size_t)size * 2);
+    CHECK(BN_bn2binpad(ECDSA_SIG_get0_r(pair), dest, size) == size);
+    CHECK(BN_bn2binpad(ECDSA_SIG_get0_s(pair), dest + size, size) == size);
     out->len += (size_t)size * 2;
     ECDSA_SIG_free(pair);
 }

@@ -369,7 +369,7 @@ static int write_part(struct backup_target *target, struct bytes piece)
     int error = 0;
     remember_tail(b, piece);
     while (piece.len > 0 && error == 0) {
-        size_t room = PART_BYTES - b->part.len, n = piece.len < room ? piece.len : room;
+        size_t available = PART_BYTES - b->part.len, n = piece.len < available ? piece.len : available;
         buffer_append(&b->part, piece.data, n);
         piece = bytes_skip(piece, n);
         error = b->part.len == PART_BYTES ? send_part(b) : 0;

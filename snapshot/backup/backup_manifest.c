@@ -115,10 +115,10 @@ bool backup_manifest_name_of(const char *name, char *out)
 
 bool backup_manifest_add_moment(struct backup_manifest *note, int64_t time_s, int64_t revision)
 {
-    size_t used = strlen(note->moments), room = sizeof note->moments - used;
-    int len = snprintf(note->moments + used, room, "%s%" PRId64 ":%" PRId64, used == 0 ? "" : ",",
+    size_t used = strlen(note->moments), available = sizeof note->moments - used;
+    int len = snprintf(note->moments + used, available, "%s%" PRId64 ":%" PRId64, used == 0 ? "" : ",",
                        note->state_s - time_s, note->revision - revision);
-    if ((size_t)len >= room) {
+    if ((size_t)len >= available) {
         note->moments[used] = '\0';
         return false;
     }
@@ -261,7 +261,7 @@ static bool take_field(struct backup_manifest *note, const char *name, const cha
         int64_t *number;
         uint64_t *natural, *id;
         char *text;
-        size_t room;
+        size_t capacity;
     } fields[] = {
         {"name", NULL, NULL, NULL, note->name, sizeof note->name},
         {"unixTime", &note->time_s, NULL, NULL, NULL, 0},
@@ -299,7 +299,7 @@ static bool take_field(struct backup_manifest *note, const char *name, const cha
         } else if (fields[i].id != NULL) {
             *fields[i].id = strtoull(value, NULL, 16);
         } else if (is_string) {
-            snprintf(fields[i].text, fields[i].room, "%s", value);
+            snprintf(fields[i].text, fields[i].capacity, "%s", value);
         } else {
             return false;
         }

@@ -94,10 +94,11 @@ static void append_notes(const struct backup_content *content, struct buffer *ou
 static struct bytes pack(const struct backup_content *content, struct buffer *out)
 {
     ZSTD_CCtx *context = ZSTD_createCCtx();
-    size_t room = ZSTD_compressBound(content->segment.len);
+    size_t capacity = ZSTD_compressBound(content->segment.len);
     CHECK(context != NULL && !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, LEVEL)) &&
           !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1)));
-    size_t len = ZSTD_compress2(context, buffer_reserve(out, room), room, content->segment.data, content->segment.len);
+    size_t len =
+        ZSTD_compress2(context, buffer_reserve(out, capacity), capacity, content->segment.data, content->segment.len);
     CHECK(!ZSTD_isError(len), "%s", ZSTD_getErrorName(len));
     out->len += len;
     ZSTD_freeCCtx(context);
@@ -188,10 +189,10 @@ const char *backup_content_unpack(struct bytes packed, bool plain, struct backup
 /* --- the target --------------------------------------------------------------------------------------------------- */
 
 int backup_segment_put(struct backup_store *store, struct backup_segment *segment, const struct backup_content *content,
-                       struct buffer *room)
+                       struct buffer *scratch)
 {
-    room->len = 0;
-    struct bytes stored = backup_content_pack(content, &store->recipients, room);
+    scratch->len = 0;
+    struct bytes stored = backup_content_pack(content, &store->recipients, scratch);
     segment->sealed = store->recipients.count > 0;
     segment->plain = content->plain;
     segment->crc = crc32c(0, stored.data, stored.len);

@@ -59,7 +59,7 @@ void backup_content_free(struct backup_content *content);
 /* Names and writes a segment, encrypted if the store has recipients. room: a reusable buffer for the compressed
  * data; the caller frees it. */
 int backup_segment_put(struct backup_store *store, struct backup_segment *segment, const struct backup_content *content,
-                       struct buffer *room);
+                       struct buffer *scratch);
 /* Reads and decodes a segment. `keys` may be NULL unless it is encrypted. Returns 0, ERR_CORRUPT_DATA,
  * ERR_PERMISSION_DENIED if no key decrypts it, or the target's error. */
 int backup_segment_get(struct backup_store *store, const struct backup_segment *segment, const struct age_keys *keys,

@@ -67,10 +67,10 @@ static bool measure(struct age_opener *o)
 
 static int open_header(struct age_opener *o, const struct age_keys *keys, const char **wrong)
 {
-    size_t room = o->sealed->size < AGE_HEADER_MAX ? (size_t)o->sealed->size : AGE_HEADER_MAX, len = 0;
-    uint8_t file_key[AGE_FILE_KEY_BYTES], salt[AGE_SALT], *begin = mem_alloc(room + 1);
-    int number = 0, error = o->sealed->read(o->sealed, 0, begin, room, &number);
-    *wrong = error != 0 ? NULL : age_header_read(bytes_of(begin, room), keys, file_key, &len);
+    size_t capacity = o->sealed->size < AGE_HEADER_MAX ? (size_t)o->sealed->size : AGE_HEADER_MAX, len = 0;
+    uint8_t file_key[AGE_FILE_KEY_BYTES], salt[AGE_SALT], *begin = mem_alloc(capacity + 1);
+    int number = 0, error = o->sealed->read(o->sealed, 0, begin, capacity, &number);
+    *wrong = error != 0 ? NULL : age_header_read(bytes_of(begin, capacity), keys, file_key, &len);
     if (error == 0 && *wrong == NULL && len + AGE_SALT > o->sealed->size) {
         *wrong = "it is truncated";
     }

@@ -43,7 +43,7 @@ void age_sealer_add(struct age_sealer *s, struct bytes part, struct buffer *out)
         if (s->waiting == AGE_CHUNK) {
             seal(s, false, out);
         }
-        size_t room = AGE_CHUNK - s->waiting, n = part.len < room ? part.len : room;
+        size_t available = AGE_CHUNK - s->waiting, n = part.len < available ? part.len : available;
         memcpy(s->chunk + s->waiting, part.data, n);
         s->waiting += n;
         part = bytes_skip(part, n);

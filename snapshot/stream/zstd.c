@@ -63,9 +63,9 @@ unsigned zstd_percent(struct bytes content)
     if (content.len > SAMPLE) {
         sample = bytes_of(content.data + (content.len - SAMPLE) / 2, SAMPLE);
     }
-    size_t room = ZSTD_compressBound(sample.len);
-    uint8_t *packed = mem_alloc(room);
-    size_t len = ZSTD_compress(packed, room, sample.data, sample.len, 1);
+    size_t capacity = ZSTD_compressBound(sample.len);
+    uint8_t *packed = mem_alloc(capacity);
+    size_t len = ZSTD_compress(packed, capacity, sample.data, sample.len, 1);
     CHECK(!ZSTD_isError(len), "%s", ZSTD_getErrorName(len));
     free(packed);
     return sample.len == 0 ? 100 : (unsigned)(len * 100 / sample.len);
@@ -81,9 +81,9 @@ static void choose_level(struct zstd_packer *packer)
 static void pack(struct zstd_packer *packer, struct buffer *out)
 {
     choose_level(packer);
-    size_t room = ZSTD_compressBound(packer->waiting.len);
-    size_t len =
-        ZSTD_compress2(packer->context, buffer_reserve(out, room), room, packer->waiting.data, packer->waiting.len);
+    size_t capacity = ZSTD_compressBound(packer->waiting.len);
+    size_t len = ZSTD_compress2(packer->context, buffer_reserve(out, capacity), capacity, packer->waiting.data,
+                                packer->waiting.len);
     CHECK(!ZSTD_isError(len), "%s", ZSTD_getErrorName(len));
     out->len += len;
     append_le32(&packer->table, (uint32_t)len);
@@ -95,7 +95,7 @@ static void pack(struct zstd_packer *packer, struct buffer *out)
 void zstd_packer_add(struct zstd_packer *packer, struct bytes part, struct buffer *out)
 {
     while (part.len > 0) {
-        size_t room = ZSTD_PIECE - packer->waiting.len, n = part.len < room ? part.len : room;
+        size_t available = ZSTD_PIECE - packer->waiting.len, n = part.len < available ? part.len : available;
         buffer_append(&packer->waiting, part.data, n);
         part = bytes_skip(part, n);
         if (packer->waiting.len == ZSTD_PIECE) {

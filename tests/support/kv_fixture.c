@@ -290,8 +290,8 @@ static void read_all(struct kv_range *range, struct buffer *out, size_t cap)
     int progress = KV_MORE;
     while (progress == KV_MORE) {
         size_t n;
-        uint8_t *room = buffer_reserve(out, cap);
-        progress = kv_fixture_read(range, room, cap, &n);
+        uint8_t *dest = buffer_reserve(out, cap);
+        progress = kv_fixture_read(range, dest, cap, &n);
         out->len += n;
     }
     CHECK(progress == KV_DONE);

@@ -190,7 +190,7 @@ static void begin_request(struct http1 *h)
     r->is_finite = h->ends_with_input = false;
     r->on_body = NULL;
     r->on_body_end = NULL;
-    r->on_room = NULL;
+    r->fill_body = NULL;
     r->body = (struct bytes){0};
     h->paused = false;
     h->body_given = 0;

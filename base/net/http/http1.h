@@ -52,7 +52,7 @@ struct http1_request {
 
     /* Called after http1_stream_want_write, once the connection is writable. Writes at most cap (>= 1 KiB) bytes of a
      * streamed response directly into the write buffer, which saves a copy, and returns the count. */
-    size_t (*on_room)(struct http1_request *request, uint8_t *out, size_t cap);
+    size_t (*fill_body)(struct http1_request *request, uint8_t *out, size_t cap);
 };
 
 /* First header of that name (any case); data is NULL when there is none. */
@@ -87,7 +87,7 @@ void http1_not_found(struct http1_request *request); /* Go's "404 page not found
 void http1_stream_begin(struct http1_request *request, int status, const char *content_type);
 void http1_stream_write(struct http1_request *request, struct bytes data);
 bool http1_writable(struct http1_request *request); /* false above 64 KiB queued */
-/* Requests a call of on_room at the end of this event loop iteration, or once the connection is writable. */
+/* Requests a call of fill_body at the end of this event loop iteration, or once the connection is writable. */
 void http1_stream_want_write(struct http1_request *request);
 /* Applies connection_urgent to the connection of a long-lived streamed response. */
 void http1_urgent(struct http1_request *request, unsigned give_up_ms);

@@ -138,8 +138,8 @@ static size_t put_streamed(struct http1_client *c, uint8_t *out, size_t cap)
 {
     bool chunked = !c->ask.length_known;
     size_t before = chunked ? HTTP1_CHUNK_FRONT : 0;
-    size_t room = cap - (chunked ? HTTP1_CHUNK_FRONT + HTTP1_CHUNK_BACK : 0);
-    ssize_t n = c->on_room(c, out + before, room);
+    size_t available = cap - (chunked ? HTTP1_CHUNK_FRONT + HTTP1_CHUNK_BACK : 0);
+    ssize_t n = c->fill_body(c, out + before, available);
     c->starved = n == 0;
     if (n == -1) {
         return end_of_stream(c, out);
@@ -151,7 +151,7 @@ static size_t put_streamed(struct http1_client *c, uint8_t *out, size_t cap)
     c->streamed_bytes += (uint64_t)n;
     if (n > 0) {
         c->active_ms = loop_now_ms(c->loop);
-        connection_flush(c->connection); /* ask on_room again for more data or the end */
+        connection_flush(c->connection); /* ask fill_body again for more data or the end */
     }
     return n == 0 || !chunked ? (size_t)n : http1_enchunk(out, (size_t)n);
 }

@@ -30,7 +30,7 @@ struct http1_ask {
     struct bytes headers; /* extra header lines, each ending in "\r\n" */
     struct bytes body;
     bool at_most_once;  /* do not retry after the whole request was sent, because the server may have acted on it */
-    bool streamed;      /* the body comes from on_room, chunked unless its length is known */
+    bool streamed;      /* the body comes from fill_body, chunked unless its length is known */
     bool length_known;  /* a streamed body has `length` bytes */
     uint64_t length;    /* of a streamed body, if length_known */
     uint64_t dial_ms;   /* timeout for the name lookup and the connection */
@@ -51,7 +51,7 @@ struct http1_client {
     void (*on_data)(struct http1_client *client, struct bytes data);
     /* Supplies at most cap bytes of a streamed request body. Returns the count, 0 if there are none yet (call
      * http1_client_more later), -1 at the end of the body, or -2 to fail the request. */
-    ssize_t (*on_room)(struct http1_client *client, uint8_t *out, size_t cap);
+    ssize_t (*fill_body)(struct http1_client *client, uint8_t *out, size_t cap);
     /* Called once per request, never from http1_client_start. `failure` is NULL if the response is complete, or an
      * error in Go's wording. The function may start another request or close the client. */
     void (*on_done)(struct http1_client *client, const char *failure);
@@ -95,7 +95,7 @@ static inline bool http1_client_busy(const struct http1_client *client)
 {
     return client->phase != HTTP1_CLIENT_IDLE;
 }
-void http1_client_more(struct http1_client *client); /* call it when on_room has data again */
+void http1_client_more(struct http1_client *client); /* call it when fill_body has data again */
 /* Pause and resume reading the response body. */
 void http1_client_pause(struct http1_client *client);
 void http1_client_resume(struct http1_client *client);

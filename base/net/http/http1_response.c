@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
-#define ROOM_BYTES ((size_t)1024)
+#define MIN_FILL_BYTES ((size_t)1024)
 
 const char *http1_reason_phrase(int status)
 {
@@ -98,7 +98,7 @@ static void answered(struct http1 *h)
 {
     h->request.on_abort = NULL;
     h->request.on_writable = NULL;
-    h->request.on_room = NULL;
+    h->request.fill_body = NULL;
     h->streaming = h->asked = false;
     if (h->phase == HTTP1_TAKEN) { /* discard the rest of the body */
         buffer_consume(&h->in, body_is_here(h) ? (size_t)h->head.length : h->in.len);
@@ -290,13 +290,13 @@ void http1_stream_cut(struct http1_request *request)
 
 /* --- output ------------------------------------------------------------------------------------------------------- */
 
-/* Lets on_room write the next part of the response directly into the write buffer. */
-static size_t fill_room(struct http1 *h, uint8_t *out, size_t cap)
+/* Lets fill_body write the next part of the response directly into the write buffer. */
+static size_t fill_from_handler(struct http1 *h, uint8_t *out, size_t cap)
 {
     bool chunked = in_chunks(h);
     h->asked = false;
-    size_t n = h->request.on_room(&h->request, out + (chunked ? HTTP1_CHUNK_FRONT : 0),
-                                  cap - HTTP1_CHUNK_FRONT - HTTP1_CHUNK_BACK);
+    size_t n = h->request.fill_body(&h->request, out + (chunked ? HTTP1_CHUNK_FRONT : 0),
+                                    cap - HTTP1_CHUNK_FRONT - HTTP1_CHUNK_BACK);
     return n == 0 || !chunked ? n : http1_enchunk(out, n);
 }
 
@@ -317,8 +317,8 @@ static size_t put_queued(struct http1 *h, uint8_t *out, size_t cap)
 size_t http1_produce(struct http1 *h, uint8_t *out, size_t cap)
 {
     size_t n = put_queued(h, out, cap);
-    if (h->asked && h->streaming && !h->no_body && h->out.len == 0 && cap - n >= 2 * ROOM_BYTES) {
-        n += fill_room(h, out + n, cap - n);
+    if (h->asked && h->streaming && !h->no_body && h->out.len == 0 && cap - n >= 2 * MIN_FILL_BYTES) {
+        n += fill_from_handler(h, out + n, cap - n);
     }
     return n;
 }

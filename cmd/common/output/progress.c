@@ -102,8 +102,8 @@ void progress_line(const struct progress *p, uint64_t now_ns, unsigned columns, 
     size_t used = strlen(percent) + strlen("[] ") + 1;
     used += strlen(numbers) > NUMBERS ? strlen(numbers) : NUMBERS;
     if (p->all > 0 && used + BAR_LEAST <= columns) {
-        unsigned room = columns - (unsigned)used;
-        put_bar(bar, room < BAR_MOST ? room : BAR_MOST, part);
+        unsigned max_width = columns - (unsigned)used;
+        put_bar(bar, max_width < BAR_MOST ? max_width : BAR_MOST, part);
     }
     snprintf(out, columns, "%s%s%s", percent, bar, numbers);
 }

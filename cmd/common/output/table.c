@@ -6,14 +6,14 @@
 const char **table_row(struct table *t)
 {
     CHECK(t->columns <= TABLE_COLUMNS);
-    if (t->rows == t->room) {
-        size_t room = t->room == 0 ? 8 : t->room * 2;
-        const char **more = arena_zalloc(t->arena, room * t->columns * sizeof *more);
+    if (t->rows == t->capacity) {
+        size_t capacity = t->capacity == 0 ? 8 : t->capacity * 2;
+        const char **more = arena_zalloc(t->arena, capacity * t->columns * sizeof *more);
         if (t->rows > 0) {
             memcpy(more, t->cells, t->rows * t->columns * sizeof *more);
         }
         t->cells = more;
-        t->room = room;
+        t->capacity = capacity;
     }
     return &t->cells[t->columns * t->rows++];
 }

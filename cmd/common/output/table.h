@@ -11,7 +11,7 @@ struct table {
     size_t columns;
     const char *const *headings;
     const char **cells; /* rows x columns, in the arena */
-    size_t rows, room;
+    size_t rows, capacity;
     struct arena *arena;
 };
 

@@ -34,7 +34,7 @@ struct load {
     uint64_t made, waiting, done; /* puts: generated; waiting for a connection; finished */
     bool closed;                  /* no more puts are generated */
     double *seconds;              /* latencies of the successful puts */
-    size_t good, room;
+    size_t good, capacity;
     struct load_error *errors;
 };
 
@@ -42,9 +42,9 @@ struct load {
 
 static void note_good(struct load *l, uint64_t took_ns)
 {
-    if (l->good == l->room) {
-        l->room = l->room == 0 ? 4096 : l->room * 2;
-        l->seconds = mem_realloc(l->seconds, l->room * sizeof *l->seconds);
+    if (l->good == l->capacity) {
+        l->capacity = l->capacity == 0 ? 4096 : l->capacity * 2;
+        l->seconds = mem_realloc(l->seconds, l->capacity * sizeof *l->seconds);
     }
     l->seconds[l->good++] = (double)took_ns / 1e9;
 }

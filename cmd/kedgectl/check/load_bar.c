@@ -16,10 +16,10 @@ static int width_of_terminal(const struct load_bar *p)
     return known ? size.ws_col : DEFAULT_WIDTH;
 }
 
-static void draw_bar(int room, double share)
+static void draw_bar(int max_width, double share)
 {
-    int filled = (int)(share * room);
-    for (int i = 0; i < room; i++) {
+    int filled = (int)(share * max_width);
+    for (int i = 0; i < max_width; i++) {
         fputc(i < filled ? '-' : i == filled ? '>' : '_', stderr);
     }
 }

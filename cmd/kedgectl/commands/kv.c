@@ -10,11 +10,11 @@
 
 /* Merges one part of a streamed response: appends its key-value pairs, and takes its other fields if they are set. */
 static void merge(struct arena *arena, Etcdserverpb__RangeResponse *whole, const Etcdserverpb__RangeResponse *part,
-                  size_t *room)
+                  size_t *capacity)
 {
-    if (whole->n_kvs + part->n_kvs > *room) {
-        *room = (whole->n_kvs + part->n_kvs) * 2;
-        Mvccpb__KeyValue **more = arena_alloc(arena, *room * sizeof(Mvccpb__KeyValue *));
+    if (whole->n_kvs + part->n_kvs > *capacity) {
+        *capacity = (whole->n_kvs + part->n_kvs) * 2;
+        Mvccpb__KeyValue **more = arena_alloc(arena, *capacity * sizeof(Mvccpb__KeyValue *));
         if (whole->n_kvs > 0) {
             memcpy(more, whole->kvs, whole->n_kvs * sizeof *more);
         }
@@ -36,14 +36,14 @@ static const char *get_streamed(struct session *s, const Etcdserverpb__RangeRequ
     struct client_stream *stream = client_stream_open(s->client, KV_RANGE_STREAM, s->timeout_ms);
     struct client_status status = {0};
     ProtobufCMessage *message;
-    size_t room = 0;
+    size_t capacity = 0;
     client_stream_send(stream, &request->base);
     client_stream_half_close(stream);
     while (client_stream_receive(stream, -1, &etcdserverpb__range_stream_response__descriptor, arena, &message,
                                  &status) > 0) {
         const Etcdserverpb__RangeStreamResponse *part = (const Etcdserverpb__RangeStreamResponse *)message;
         if (part->range_response != NULL) {
-            merge(arena, whole, part->range_response, &room);
+            merge(arena, whole, part->range_response, &capacity);
         }
     }
     client_stream_close(stream);

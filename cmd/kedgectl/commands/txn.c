@@ -10,14 +10,14 @@
 
 struct messages {
     void **items;
-    size_t count, room;
+    size_t count, capacity;
 };
 
 static void *add(struct arena *arena, struct messages *list, size_t size)
 {
-    if (list->count == list->room) {
-        list->room = list->room == 0 ? 8 : list->room * 2;
-        void **more = arena_alloc(arena, list->room * sizeof *more);
+    if (list->count == list->capacity) {
+        list->capacity = list->capacity == 0 ? 8 : list->capacity * 2;
+        void **more = arena_alloc(arena, list->capacity * sizeof *more);
         if (list->count > 0) {
             memcpy(more, list->items, list->count * sizeof *more);
         }

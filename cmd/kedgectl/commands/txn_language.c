@@ -126,10 +126,10 @@ static struct bytes copy_word(struct arena *arena, const char *p, size_t len)
 
 const char *ops_split(struct arena *arena, const char *line, struct ops_words *out)
 {
-    size_t room = strlen(line) + 2;
-    *out = (struct ops_words){.texts = arena_zalloc(arena, room * sizeof *out->texts),
-                              .bytes = arena_zalloc(arena, room * sizeof *out->bytes),
-                              .starts = arena_zalloc(arena, room * sizeof *out->starts)};
+    size_t capacity = strlen(line) + 2;
+    *out = (struct ops_words){.texts = arena_zalloc(arena, capacity * sizeof *out->texts),
+                              .bytes = arena_zalloc(arena, capacity * sizeof *out->bytes),
+                              .starts = arena_zalloc(arena, capacity * sizeof *out->starts)};
     for (const char *p = line; *p != '\0';) {
         const char *start = p, *end = *p == '"' || *p == '\'' ? quoted_end(p) : p + strcspn(p, " \t\n\v\f\r");
         struct bytes text;

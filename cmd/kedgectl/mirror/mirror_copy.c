@@ -96,7 +96,7 @@ static void send_put(struct page *page)
     client_half_close(call);
 }
 
-static bool has_room(const struct page *page)
+static bool has_capacity(const struct page *page)
 {
     return page->under_way == 0 || (page->under_way < PUTS_AT_ONCE && page->bytes_under_way < PAGE_BYTES);
 }
@@ -106,7 +106,7 @@ static const char *put_page(struct page *page)
     struct mirror *m = page->mirror;
     page->again = arena_alloc(&page->arena, (page->keys->n_kvs + 1) * sizeof *page->again);
     while (page->under_way > 0 || (page->error == NULL && page->sent < page->keys->n_kvs)) {
-        while (page->error == NULL && page->sent < page->keys->n_kvs && has_room(page)) {
+        while (page->error == NULL && page->sent < page->keys->n_kvs && has_capacity(page)) {
             send_put(page);
         }
         loop_step(client_loop(m->destination), -1);

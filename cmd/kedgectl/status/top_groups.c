@@ -72,12 +72,12 @@ static struct view view_of(struct arena *arena, const Kedgepb__UsageResponse *no
 
 /* --- print -------------------------------------------------------------------------------------------------------- */
 
-/* Truncates the name to `room` columns, and quotes it if it is not printable. */
-static void print_name(struct buffer *out, struct arena *arena, const Kedgepb__UsageGroup *group, size_t room)
+/* Truncates the name to `max_width` columns, and quotes it if it is not printable. */
+static void print_name(struct buffer *out, struct arena *arena, const Kedgepb__UsageGroup *group, size_t max_width)
 {
     const char *name = usage_name(arena, bytes_of(group->name.data, group->name.len));
     name = group->direct ? arena_printf(arena, "%s%s(directly)", name, *name == '\0' ? "" : " ") : name;
-    buffer_printf(out, "%s\n", terminal_shorten(arena, name, room));
+    buffer_printf(out, "%s\n", terminal_shorten(arena, name, max_width));
 }
 
 /* The width of the columns before the name. A narrow terminal omits the byte rates of writes and reads. */
@@ -99,7 +99,7 @@ static void print_view(const struct top_screen *screen, const struct view *view)
     struct buffer *out = screen->out;
     struct arena *arena = screen->arena;
     bool wide = screen->columns >= WIDE + LEAST_NAME;
-    size_t before = wide ? WIDE : NARROW, room = screen->columns > before + 10 ? screen->columns - before : 10;
+    size_t before = wide ? WIDE : NARROW, max_width = screen->columns > before + 10 ? screen->columns - before : 10;
     top_headings(screen, arena_printf(arena, "%9s %9s %9s%s %9s%s  KEYS THAT BEGIN WITH", "KEYS", "SIZE", "WRITES/S",
                                       wide ? " WRITTEN/S" : "", "READS/S", wide ? "    READ/S" : ""));
     for (size_t i = 0; i < view->count && i < screen->lines; i++) {
@@ -108,7 +108,7 @@ static void print_view(const struct top_screen *screen, const struct view *view)
         print_rate(out, arena, row->group, row->writes, row->written_bytes, wide);
         print_rate(out, arena, row->group, row->reads, row->read_bytes, wide);
         buffer_printf(out, "  ");
-        print_name(out, arena, row->group, room);
+        print_name(out, arena, row->group, max_width);
     }
 }
 

@@ -21,10 +21,10 @@
 /* --- numbers and texts -------------------------------------------------------------------------------------------- */
 
 /* The buffer always has SLACK bytes free, so constants and numbers are appended without a capacity check. Code that
- * appends text of arbitrary length must call make_room, which also restores the slack. */
+ * appends text of arbitrary length must call ensure_capacity, which also restores the slack. */
 #define SLACK 512
 
-static inline void make_room(struct buffer *out, size_t len)
+static inline void ensure_capacity(struct buffer *out, size_t len)
 {
     if (out->capacity - out->len < len + SLACK) {
         buffer_reserve(out, len + SLACK);
@@ -85,10 +85,10 @@ static void put_text(struct buffer *out, struct bytes text, size_t limit)
 {
     if (text.len > limit || !is_plain(text)) {
         escape_json(out, text, limit);
-        make_room(out, 0);
+        ensure_capacity(out, 0);
         return;
     }
-    make_room(out, text.len);
+    ensure_capacity(out, text.len);
     put_constant(out, "\"");
     put(out, text.len == 0 ? (const uint8_t *)"" : text.data, text.len);
     put_constant(out, "\"");
@@ -115,7 +115,7 @@ struct audit_client {
 
 static void put_client(struct buffer *out, const char *user, struct bytes name, const char *address, struct bytes agent)
 {
-    make_room(out, 0);
+    ensure_capacity(out, 0);
     put_field(out, "user", bytes_str(user == NULL ? "" : user));
     put_field(out, "certificate", name);
     put_field(out, "from", bytes_str(address));
@@ -163,7 +163,7 @@ static void begin_millisecond(struct audit *audit, int64_t wall_ms)
         struct tm utc;
         char text[32];
         audit->start.len = 0;
-        make_room(&audit->start, 0);
+        ensure_capacity(&audit->start, 0);
         put_constant(&audit->start, "{\"member\":");
         put_text(&audit->start, bytes_str(audit->member), ESCAPE_NAME);
         gmtime_r(&second, &utc);
@@ -180,7 +180,7 @@ static inline void begin_line(struct audit *audit, int64_t wall_ms)
         begin_millisecond(audit, wall_ms);
     }
     audit->begin = audit->lines.len;
-    make_room(&audit->lines, audit->start.len);
+    ensure_capacity(&audit->lines, audit->start.len);
     for (size_t ahead = SLACK - 192; ahead < SLACK; ahead += 64) { /* the writer thread last used this memory */
         __builtin_prefetch(audit->lines.data + audit->begin + ahead, 1);
     }
@@ -250,7 +250,7 @@ static void put_subject(struct buffer *out, const ProtobufCMessage *request)
         request == NULL ? NULL : protobuf_c_message_descriptor_get_field_by_name(request->descriptor, "ID");
     if (id != NULL && (id->type == PROTOBUF_C_TYPE_UINT64 || id->type == PROTOBUF_C_TYPE_INT64)) {
         buffer_printf(out, ",\"id\":\"%" PRIx64 "\"", *(const uint64_t *)((const uint8_t *)request + id->offset));
-        make_room(out, 0);
+        ensure_capacity(out, 0);
     }
 }
 
@@ -305,7 +305,7 @@ static void put_result(struct buffer *out, int64_t revision, enum grpc_code code
 static void put_caller(struct audit *audit, const struct call *call)
 {
     const struct audit_client *client = client_of(audit, call);
-    make_room(&audit->lines, client->fields_len);
+    ensure_capacity(&audit->lines, client->fields_len);
     put(&audit->lines, client->fields, client->fields_len);
 }
 

@@ -10,7 +10,7 @@ struct usage_group {
     struct keymap_node by_name;
 };
 
-static void make_room(struct usage *u)
+static void ensure_capacity(struct usage *u)
 {
     if (u->count == u->capacity) {
         size_t capacity = u->capacity == 0 ? 64 : u->capacity * 2;
@@ -29,7 +29,7 @@ static Kedgepb__UsageGroup *group_of(struct usage *u, const struct kv_group *pie
     if (node != NULL) {
         return &container_of(node, struct usage_group, by_name)->message;
     }
-    make_room(u);
+    ensure_capacity(u);
     struct usage_group *group = arena_zalloc(u->arena, sizeof *group);
     struct bytes name = arena_copy(u->arena, piece->name);
     kedgepb__usage_group__init(&group->message);

@@ -25,7 +25,7 @@
  * system allocates in steps of up to several megabytes, and cuts a write short if a whole step does not fit. */
 static bool no_space(const struct lmdb *l)
 {
-    enum { ROOM = 1 << 20, LARGE_STEP = 16 << 20 };
+    enum { MIN_FREE = 1 << 20, LARGE_STEP = 16 << 20 };
     struct stat st;
     struct rlimit limit;
     if (fstat(l->lock_fd, &st) != 0) {
@@ -38,7 +38,7 @@ static bool no_space(const struct lmdb *l)
     if (dir_free_bytes(l->lock_fd) < LARGE_STEP) {
         return true;
     }
-    if (fallocate(l->lock_fd, FALLOC_FL_KEEP_SIZE, st.st_size, ROOM) == 0) {
+    if (fallocate(l->lock_fd, FALLOC_FL_KEEP_SIZE, st.st_size, MIN_FREE) == 0) {
         return false;
     }
     return errno == ENOSPC || errno == EDQUOT || errno == EFBIG;

@@ -32,18 +32,18 @@ static uint64_t file_bytes(const struct lmdb *l)
 
 /* The bytes to map beyond the file's size. Under an address space limit it takes half, because a second backend may be
  * built while this one is open. */
-static uint64_t wanted_room(const struct backend_lmdb_config *config, uint64_t file)
+static uint64_t wanted_headroom(const struct backend_lmdb_config *config, uint64_t file)
 {
     struct rlimit limit;
-    uint64_t room = file * 3 > map_usual ? file * 3 : map_usual;
+    uint64_t headroom = file * 3 > map_usual ? file * 3 : map_usual;
     if (config->map_bytes != 0) {
         uint64_t left = config->map_bytes > file ? config->map_bytes - file : 0;
         return left > file / 4 ? left : file / 2;
     }
-    if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY && limit.rlim_cur / 2 < room) {
-        room = limit.rlim_cur / 2;
+    if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY && limit.rlim_cur / 2 < headroom) {
+        headroom = limit.rlim_cur / 2;
     }
-    return room;
+    return headroom;
 }
 
 /* Opens under a guard, so that a memory fault while LMDB writes its lock file is reported as such. */
@@ -84,11 +84,11 @@ static int env_try(struct lmdb *l, const struct backend_lmdb_config *config, uin
 
 int lmdb_env_open(struct lmdb *l, const struct backend_lmdb_config *config)
 {
-    enum { LEAST_ROOM = 1 << 20 };
-    uint64_t file = file_bytes(l), room = wanted_room(config, file);
+    enum { MIN_HEADROOM = 1 << 20 };
+    uint64_t file = file_bytes(l), headroom = wanted_headroom(config, file);
     int rc;
-    while ((rc = env_try(l, config, file + room)) == ENOMEM && room > 0) {
-        room = room / 2 < LEAST_ROOM ? 0 : room / 2;
+    while ((rc = env_try(l, config, file + headroom)) == ENOMEM && headroom > 0) {
+        headroom = headroom / 2 < MIN_HEADROOM ? 0 : headroom / 2;
     }
     if (rc == 0) {
         MDB_envinfo info;

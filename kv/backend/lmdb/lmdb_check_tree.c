@@ -170,15 +170,15 @@ static bool is_behind_cursor(const struct tree *t, struct bytes key)
 
 static int free_record(struct walk *w, const struct tree *t, const struct node *n)
 {
-    uint64_t room = n->data.len / 8, txn = u64(n->key.data);
+    uint64_t capacity = n->data.len / 8, txn = u64(n->key.data);
     if (n->data.len < 8 || n->data.len % 8 != 0 || txn == 0 || txn > w->meta.txn) {
         return walk_refuse(w, LMDB_CHECK_FREE, n->at, "free list of transaction %llu, %zu bytes",
                            (unsigned long long)txn, n->data.len);
     }
     uint64_t count = u64(n->data.data), before = NO_PAGE;
-    if (count >= room) {
+    if (count >= capacity) {
         return walk_refuse(w, LMDB_CHECK_FREE, n->data.data, "free list of %llu pages has capacity for %llu",
-                           (unsigned long long)count, (unsigned long long)room - 1);
+                           (unsigned long long)count, (unsigned long long)capacity - 1);
     }
     for (uint64_t i = 1; i <= count; i++) {
         const uint8_t *at = n->data.data + 8 * i;

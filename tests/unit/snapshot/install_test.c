@@ -62,7 +62,7 @@ static void write_snapshot(const struct bed *bed, const struct buffer *content)
     fclose(file);
 }
 
-static int run(const struct snapshot_install_config *config, char *reason, size_t room)
+static int run(const struct snapshot_install_config *config, char *reason, size_t capacity)
 {
     struct snapshot_install *install = snapshot_install_new(config);
     uint64_t done = 0, all = 0, before = 0;
@@ -72,7 +72,7 @@ static int run(const struct snapshot_install_config *config, char *reason, size_
         assert_true(done >= before && done <= all);
         before = done;
     }
-    snprintf(reason, room, "%s", snapshot_install_reason(install));
+    snprintf(reason, capacity, "%s", snapshot_install_reason(install));
     snapshot_install_free(install);
     return progress;
 }

@@ -83,17 +83,17 @@ static bool write_file(const char *path, const char *text)
 
 enum { SAYS_ALL, SAYS_AVAILABLE, SAYS_OTHER, NO_NAMESPACE };
 
-static int what_is_room(int fd)
+static int classify_free_bytes(int fd)
 {
     struct statvfs fs;
-    uint64_t room = dir_free_bytes(fd);
+    uint64_t free_bytes = dir_free_bytes(fd);
     if (fstatvfs(fd, &fs) != 0) {
         return SAYS_OTHER;
     }
     /* Others write meanwhile: whichever is nearer. */
     uint64_t all = (uint64_t)fs.f_bfree * fs.f_frsize, available = (uint64_t)fs.f_bavail * fs.f_frsize;
     uint64_t middle = available + (all - available) / 2;
-    return room > middle ? SAYS_ALL : SAYS_AVAILABLE;
+    return free_bytes > middle ? SAYS_ALL : SAYS_AVAILABLE;
 }
 
 /* Becomes this user, and then root of a namespace of its own. */
@@ -105,7 +105,7 @@ static int in_namespace(int fd, uid_t user)
         !write_file("/proc/self/uid_map", map) || geteuid() != 0) {
         return NO_NAMESPACE;
     }
-    return what_is_room(fd);
+    return classify_free_bytes(fd);
 }
 
 static int ask_in_namespace(int fd, uid_t user)
@@ -131,7 +131,7 @@ static void test_root_of_a_user_namespace_has_no_reserved_blocks(void **state)
         close(fd);
         skip();
     }
-    assert_int_equal(what_is_room(fd), SAYS_ALL);
+    assert_int_equal(classify_free_bytes(fd), SAYS_ALL);
     assert_int_equal(root, SAYS_ALL); /* the same root */
     assert_int_equal(ask_in_namespace(fd, 65534), SAYS_AVAILABLE);
     close(fd);

@@ -28,10 +28,10 @@ static void expect_written(const uint8_t *data, size_t len)
     /* and what a log reads past the cache: its last blocks are not whole */
     const struct wal_fs *fs = wal_fs_posix();
     struct wal_file *file;
-    size_t room = (LONGEST / WAL_FS_BLOCK + 2) * WAL_FS_BLOCK, got;
-    uint8_t *blocks = aligned_alloc(WAL_FS_BLOCK, room);
+    size_t capacity = (LONGEST / WAL_FS_BLOCK + 2) * WAL_FS_BLOCK, got;
+    uint8_t *blocks = aligned_alloc(WAL_FS_BLOCK, capacity);
     assert_int_equal(fs->open(fs, path, WAL_FS_DIRECT, &file), 0);
-    assert_int_equal(fs->read(file, blocks, room, 0, &got), 0);
+    assert_int_equal(fs->read(file, blocks, capacity, 0, &got), 0);
     assert_int_equal(got, len);
     assert_memory_equal(blocks, data, len);
     fs->close(file);

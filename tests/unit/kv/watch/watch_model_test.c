@@ -316,8 +316,9 @@ static void random_action(struct world *w)
     } else if (what < 985) {
         watch_progress_wanted(w->hub);
     } else if (what < 993) {
-        int64_t room = w->store.current - w->store.compacted;
-        int64_t rev = w->store.compacted + (room > 0 ? (int64_t)random_below(&w->random, (uint64_t)room + 1) : 0);
+        int64_t retained = w->store.current - w->store.compacted;
+        int64_t rev =
+            w->store.compacted + (retained > 0 ? (int64_t)random_below(&w->random, (uint64_t)retained + 1) : 0);
         w->store.compacted = watch_holds_compaction(w->hub, rev) ? w->store.compacted : rev;
     } else if (what < 996) {
         random_restore(w);

@@ -204,12 +204,12 @@ static void test_lack_of_room_for_the_next_segment_is_over_without_a_save(void *
     pause_ms(200);
     assert_true(bed.engine.env.space(&bed.engine.env).ordinary_bytes < SEGMENT_BYTES);
     atomic_store(&full, false);
-    uint64_t room = 0;
-    for (int i = 0; i < 100 && room != UINT64_MAX; i++) {
+    uint64_t free_bytes = 0;
+    for (int i = 0; i < 100 && free_bytes != UINT64_MAX; i++) {
         pause_ms(50);
-        room = bed.engine.env.space(&bed.engine.env).ordinary_bytes;
+        free_bytes = bed.engine.env.space(&bed.engine.env).ordinary_bytes;
     }
-    assert_true(room == UINT64_MAX);
+    assert_true(free_bytes == UINT64_MAX);
     save_free(first);
     bed_close(&bed);
 }

@@ -45,7 +45,7 @@ static void on_data(struct http1_client *client, struct bytes data)
     }
 }
 
-static ssize_t on_room(struct http1_client *client, uint8_t *out, size_t cap)
+static ssize_t fill_body(struct http1_client *client, uint8_t *out, size_t cap)
 {
     struct fixture *f = client->owner;
     if (f->starving) {
@@ -71,8 +71,12 @@ static int set_up(void **state)
     assert_int_equal(loop_init(&f->loop), 0);
     f->listening = loopback_listen(&f->port);
     f->fd = -1;
-    f->client = (struct http1_client){
-        .loop = &f->loop, .owner = f, .on_head = on_head, .on_data = on_data, .on_room = on_room, .on_done = on_done};
+    f->client = (struct http1_client){.loop = &f->loop,
+                                      .owner = f,
+                                      .on_head = on_head,
+                                      .on_data = on_data,
+                                      .fill_body = fill_body,
+                                      .on_done = on_done};
     f->ask = (struct http1_ask){.host = "127.0.0.1",
                                 .port = f->port,
                                 .authority = "h",
