@@ -299,7 +299,7 @@ void log_never_wait(void)
     atomic_store(&never_waits, true);
 }
 
-static void tell_lost(void)
+static void report_lost(void)
 {
     uint_least64_t count = atomic_exchange(&lost_lines, 0);
     if (count > 0) {
@@ -325,7 +325,7 @@ void log_write(enum log_level level, const char *file, int line, const char *mes
     if (!atomic_load(&never_waits)) {
         write_all(fd, buffer_bytes(&b));
     } else if (write_what_fits(fd, b.data, b.len, level == LOG_FATAL ? LAST_LINE_MS : 0)) {
-        tell_lost();
+        report_lost();
     } else {
         atomic_fetch_add(&lost_lines, 1);
     }

@@ -18,7 +18,7 @@ void batches_init(struct core *core, uint64_t checkpoint_index)
     core->checkpoints.index = checkpoint_index;
     list_init(&core->commits.job.node);
     /* The last run may have ended between a downgrade and its checkpoint (core/member/etcd_version.h). */
-    if (core->config.checkpoints_told && version_cluster_at_least(core->kv, VERSION_MAJOR, VERSION_OLDEST_MINOR) &&
+    if (core->config.explicit_checkpoints && version_cluster_at_least(core->kv, VERSION_MAJOR, VERSION_OLDEST_MINOR) &&
         !version_cluster_at_least(core->kv, VERSION_MAJOR, VERSION_MINOR)) {
         batches_want_checkpoint(core);
     }
@@ -104,7 +104,7 @@ static void checkpoint(struct core *core, struct raft_position stored)
         return;
     }
     /* The .snap file lists the current members, and etcd 3.6 panics if a later entry adds one of them again. */
-    if (repair == NULL && core->config.checkpoints_told && stored.index < core->apply.members_changed_at) {
+    if (repair == NULL && core->config.explicit_checkpoints && stored.index < core->apply.members_changed_at) {
         batches_want_checkpoint(core);
         return;
     }
@@ -124,7 +124,7 @@ void wal_repair_checkpoint(struct core *core)
 {
     const struct kv_stats stats = kv_stats(core->kv);
     struct raft_position at = {.index = stats.stored_index, .term = stats.stored_term};
-    at = core->config.checkpoints_told ? core->checkpoints.told : at;
+    at = core->config.explicit_checkpoints ? core->checkpoints.requested : at;
     if (!core->checkpoints.out && wal_repair_due(core, at) != NULL) {
         checkpoint(core, at);
     }
@@ -132,8 +132,8 @@ void wal_repair_checkpoint(struct core *core)
 
 void core_checkpoint_at(struct core *core, struct raft_position at)
 {
-    CHECK(core->config.checkpoints_told && at.index <= core->applied);
-    core->checkpoints.told = at;
+    CHECK(core->config.explicit_checkpoints && at.index <= core->applied);
+    core->checkpoints.requested = at;
     checkpoint(core, at);
 }
 
@@ -162,7 +162,7 @@ static void committed(struct core_job *job)
         space_disk_full(core, false);
         core->commits.retry_ms = 0;
         core->stats.commits_total++;
-        checkpoint(core, core->config.checkpoints_told ? core->checkpoints.told : stored);
+        checkpoint(core, core->config.explicit_checkpoints ? core->checkpoints.requested : stored);
     }
     backend_applied(core);
 }
@@ -190,7 +190,8 @@ static bool space_is_tight(const struct core *core, const struct kv_stats *stats
 
 static bool background_work_waits(const struct core *core)
 {
-    return checkpoint_due(core, core->config.checkpoints_told ? core->checkpoints.told.index : core->applied) ||
+    return checkpoint_due(core,
+                          core->config.explicit_checkpoints ? core->checkpoints.requested.index : core->applied) ||
            core->wal_repair.needed || !kv_compact_stored(core->kv);
 }
 

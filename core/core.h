@@ -35,7 +35,7 @@ struct core_config {
     bool defer_small_batches;           /* delay the commit of small batches of keys and leases, to spare the disk */
     size_t max_pending_bytes;           /* 0 = 64 MiB: apply pauses while more than this waits for a backend commit */
     uint64_t snapshot_count;            /* 0 = 10,000: applied entries between two checkpoints */
-    bool checkpoints_told;              /* take checkpoints only at the positions given to core_checkpoint_at */
+    bool explicit_checkpoints;          /* take checkpoints only at the positions given to core_checkpoint_at */
     uint32_t expiry_interval_ms;        /* 0 = 500: interval between scans for expired leases */
     unsigned lease_connections;      /* 0 = 32: concurrent lease requests to the leader, each on its own connection */
     bool strict_reconfig;            /* --strict-reconfig-check */
@@ -289,7 +289,7 @@ void core_wait_compacted(struct core *core, struct core_request *request, int64_
  * ERR_DISK_FULL, ERR_IO, ERR_CORRUPT_DATA or ERR_STOPPED. None of these errors harms the backend. */
 int core_defragment(struct core *core, struct core_request *request);
 
-/* With core_config.checkpoints_told: allows a checkpoint at this position, which must be the position of a view. */
+/* With core_config.explicit_checkpoints: allows a checkpoint at this position, which must be the position of a view. */
 void core_checkpoint_at(struct core *core, struct raft_position at);
 uint64_t core_checkpoint_index(const struct core *core);  /* of the newest checkpoint */
 uint64_t core_checkpoint_wanted(const struct core *core); /* the last entry that requires a checkpoint */

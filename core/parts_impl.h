@@ -112,7 +112,7 @@ struct elected {
     uint64_t ms, term;
     uint64_t leader, previous;   /* previous: the leader before it, or RAFT_NONE */
     bool previous_was_connected; /* at the time of the election */
-    bool is_news;                /* waiting requests have not been notified yet */
+    bool unannounced;            /* waiting requests have not been notified yet */
 };
 
 /* wal_jobs.c */
@@ -179,8 +179,8 @@ struct checkpoints {
     struct core_job job;
     bool out;
     uint64_t index;
-    uint64_t wanted_index;     /* take a checkpoint at or after this index, regardless of snapshot_count */
-    struct raft_position told; /* the position last given to core_checkpoint_at */
+    uint64_t wanted_index;          /* take a checkpoint at or after this index, regardless of snapshot_count */
+    struct raft_position requested; /* the position last given to core_checkpoint_at */
 };
 
 /* batches.c */

@@ -101,7 +101,7 @@ static void publish(struct core *core)
     own_propose(core, &core->publish.own, &internal, PROPOSE_OWN, published);
 }
 
-static bool has_news(const struct core *core)
+static bool needs_publishing(const struct core *core)
 {
     uint64_t id = kv_lineage(core->kv)->id;
     if (!core->publish.done || id == 0 || kv_lineage_disputed(core->kv) || has_diverged(core)) {
@@ -120,7 +120,7 @@ void publish_slice(struct core *core)
         return;
     }
     /* repair_lost_log.c relies on a founding member not being known as started. */
-    if (has_news(core) && !core->repair.log.founding && fence_caught_up(core) && !core->publish.own.in_flight &&
+    if (needs_publishing(core) && !core->repair.log.founding && fence_caught_up(core) && !core->publish.own.in_flight &&
         core->now_ms >= core->publish.own.retry_ms) {
         publish(core);
     }

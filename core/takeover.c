@@ -8,22 +8,22 @@
 
 static const Kedgepb__Standing *standing(const struct takeover_party *party)
 {
-    return party->said->standing;
+    return party->description->standing;
 }
 
 static bool leads_others(const struct takeover_party *party)
 {
-    return standing(party)->has_quorum && party->said->voters > 1;
+    return standing(party)->has_quorum && party->description->voters > 1;
 }
 
 static bool same_history(const struct takeover_party *a, const struct takeover_party *b)
 {
-    return a->said == b->said || (a->said->id != 0 && a->said->id == b->said->id);
+    return a->description == b->description || (a->description->id != 0 && a->description->id == b->description->id);
 }
 
 static bool lists(const struct takeover_party *lister, const struct takeover_party *member)
 {
-    return takeover_place(lister->said, member->said) != KEDGEPB__STANDING__PLACE__UNLISTED;
+    return takeover_place(lister->description, member->description) != KEDGEPB__STANDING__PLACE__UNLISTED;
 }
 
 /* An unrelated cluster may have taken over one of the addresses. */
@@ -49,9 +49,9 @@ int64_t takeover_command_ms(const struct takeover_party *party)
 
 int64_t takeover_write_ms(const struct takeover_party *party)
 {
-    const Kedgepb__Standing *said = party->said != NULL ? standing(party) : NULL;
-    return said != NULL && !said->empty && is_age(said->has_write_age, said->write_age_ms)
-               ? party->from_ms - said->write_age_ms
+    const Kedgepb__Standing *description = party->description != NULL ? standing(party) : NULL;
+    return description != NULL && !description->empty && is_age(description->has_write_age, description->write_age_ms)
+               ? party->from_ms - description->write_age_ms
                : 0;
 }
 
@@ -74,7 +74,7 @@ static enum takeover_objection compare_ages(const struct takeover_party *writer,
 /* What shows that the peer's cluster has moved on since the restore, if anything does. */
 static enum takeover_objection has_moved_on(const struct takeover_party *peer, const struct takeover_party *restore)
 {
-    const bool declines = restore->said->id != 0 && standing(peer)->declines == restore->said->id;
+    const bool declines = restore->description->id != 0 && standing(peer)->declines == restore->description->id;
     if (declines || (!standing(peer)->pending && compare_ages(peer, restore) == OBJECTION_LATER_WRITES)) {
         return OBJECTION_LATER_WRITES;
     }
@@ -93,11 +93,12 @@ static bool gives_way(const struct takeover_party *pending, const struct takeove
         return compare_ages(pending, other) == OBJECTION_NONE ||
                (same_source && has_moved_on(other, pending) != OBJECTION_NONE);
     }
-    if (own->has_quorum == theirs->has_quorum && pending->said->revision != other->said->revision) {
-        return same_source && pending->said->revision < other->said->revision; /* clients may have seen any between */
+    if (own->has_quorum == theirs->has_quorum && pending->description->revision != other->description->revision) {
+        return same_source &&
+               pending->description->revision < other->description->revision; /* clients may have seen any between */
     }
-    return same_source &&
-           (!running || (own->has_quorum == theirs->has_quorum && other->said->member_id < pending->said->member_id));
+    return same_source && (!running || (own->has_quorum == theirs->has_quorum &&
+                                        other->description->member_id < pending->description->member_id));
 }
 
 /* --- joining ------------------------------------------------------------------------------------------------------ */
@@ -145,7 +146,7 @@ static bool leaves_quorum(const Kedgepb__History *own, const Kedgepb__History *r
 
 static struct takeover_verdict own_objection(const struct takeover_facts *f, const struct takeover_party *restore)
 {
-    const Kedgepb__History *own = f->own.said;
+    const Kedgepb__History *own = f->own.description;
     if (own->standing->pending && !f->overtaken) {
         return object(restore, gives_way(&f->own, restore, f->running) ? OBJECTION_NONE : OBJECTION_OTHER_RESTORE,
                       own->name);
@@ -155,18 +156,18 @@ static struct takeover_verdict own_objection(const struct takeover_facts *f, con
     }
     const enum takeover_objection by_age = compare_ages(&f->own, restore);
     if (by_age != OBJECTION_NONE || own->standing->empty || own->standing->pending || !standing(restore)->pending ||
-        restore->said->voters == 1) {
+        restore->description->voters == 1) {
         return object(restore, by_age, own->name);
     }
     /* The command may have run on an empty host, which could only guess the voters and the revision. */
-    const char *missing = missing_voter(own, restore->said);
+    const char *missing = missing_voter(own, restore->description);
     if (missing != NULL) {
         return object(restore, OBJECTION_OTHER_VOTERS, missing);
     }
-    if (leaves_quorum(own, restore->said)) {
+    if (leaves_quorum(own, restore->description)) {
         return object(restore, OBJECTION_MORE_VOTERS, own->name);
     }
-    return object(restore, own->revision > restore->said->revision ? OBJECTION_LOWER_REVISION : OBJECTION_NONE,
+    return object(restore, own->revision > restore->description->revision ? OBJECTION_LOWER_REVISION : OBJECTION_NONE,
                   own->name);
 }
 
@@ -192,12 +193,12 @@ static struct takeover_verdict consider(const struct takeover_facts *f, const st
     for (const struct takeover_party *peer = f->peers; peer < f->peers + f->peer_count; peer++) {
         const enum takeover_objection objection = peer_objection(f, peer, restore);
         if (verdict.outcome != TAKEOVER_DECLINE && objection != OBJECTION_NONE) {
-            verdict = object(restore, objection, peer->said->name);
+            verdict = object(restore, objection, peer->description->name);
         }
     }
     /* The only voter learns its history with its first entry. */
-    return verdict.outcome == TAKEOVER_JOIN && restore->said->id == 0
-               ? object(restore, OBJECTION_UNSURE, f->own.said->name)
+    return verdict.outcome == TAKEOVER_JOIN && restore->description->id == 0
+               ? object(restore, OBJECTION_UNSURE, f->own.description->name)
                : verdict;
 }
 
@@ -206,7 +207,7 @@ static struct takeover_verdict best_offer(const struct takeover_facts *f)
     struct takeover_verdict best = {0};
     for (const struct takeover_party *peer = f->peers; peer < f->peers + f->peer_count; peer++) {
         if (!same_history(peer, &f->own) &&
-            takeover_place(peer->said, f->own.said) == KEDGEPB__STANDING__PLACE__EXPECTED) {
+            takeover_place(peer->description, f->own.description) == KEDGEPB__STANDING__PLACE__EXPECTED) {
             const struct takeover_verdict verdict = consider(f, peer);
             best = best.outcome == TAKEOVER_NONE || verdict.outcome < best.outcome ? verdict : best;
         }
@@ -227,10 +228,10 @@ static enum takeover_objection overtakes(const struct takeover_facts *f, const s
 
 static bool dismisses(const struct takeover_facts *f, const struct takeover_party *peer)
 {
-    const Kedgepb__Standing__Place place = takeover_place(peer->said, f->own.said);
+    const Kedgepb__Standing__Place place = takeover_place(peer->description, f->own.description);
     const enum takeover_outcome outcome = consider(f, peer).outcome;
     return place != KEDGEPB__STANDING__PLACE__EXPECTED && place != KEDGEPB__STANDING__PLACE__ADDED &&
-           standing(peer)->has_quorum && takeover_command_ms(peer) != 0 && f->own.said->id != 0 &&
+           standing(peer)->has_quorum && takeover_command_ms(peer) != 0 && f->own.description->id != 0 &&
            !standing(&f->own)->empty && (outcome == TAKEOVER_JOIN || (outcome == TAKEOVER_UNSURE && f->running));
 }
 
@@ -245,12 +246,12 @@ static struct takeover_verdict reason_to_stop(const struct takeover_facts *f)
             continue;
         }
         if (overtakes(f, peer) != OBJECTION_NONE) {
-            return (struct takeover_verdict){TAKEOVER_OVERTAKEN, NULL, overtakes(f, peer), peer->said->name};
+            return (struct takeover_verdict){TAKEOVER_OVERTAKEN, NULL, overtakes(f, peer), peer->description->name};
         }
         if (f->alone && !f->running && lists(peer, &f->own) &&
             (standing(peer)->pending ? pending && compare_ages(peer, &f->own) != OBJECTION_NONE
                                      : standing(peer)->has_quorum)) {
-            verdict = (struct takeover_verdict){TAKEOVER_RIVAL, NULL, OBJECTION_OTHER_RESTORE, peer->said->name};
+            verdict = (struct takeover_verdict){TAKEOVER_RIVAL, NULL, OBJECTION_OTHER_RESTORE, peer->description->name};
         } else if (dismisses(f, peer)) {
             verdict = (struct takeover_verdict){.outcome = TAKEOVER_DISMISSED, .restore = peer};
         }
@@ -285,7 +286,8 @@ const char *takeover_explain(const struct takeover_verdict *verdict, struct aren
         [OBJECTION_MORE_VOTERS] = "knows fewer voters than the restore lists",
         [OBJECTION_LOWER_REVISION] = "has a higher revision than the restore",
     };
-    const char *restored = verdict->restore != NULL ? printable(arena, verdict->restore->said->name) : "this member";
+    const char *restored =
+        verdict->restore != NULL ? printable(arena, verdict->restore->description->name) : "this member";
     if (verdict->objection == OBJECTION_NONE) {
         return arena_printf(arena, "%s serves a later restore, which does not expect this member", restored);
     }

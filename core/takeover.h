@@ -56,7 +56,7 @@ Kedgepb__Standing__Place takeover_place(const Kedgepb__History *lister, const Ke
 
 /* A description with a standing. It was made between these two times, by the clock of the member that decides. */
 struct takeover_party {
-    const Kedgepb__History *said;
+    const Kedgepb__History *description;
     int64_t from_ms, until_ms;
 };
 

@@ -56,7 +56,7 @@ static void soft_state(struct core *core, const struct raft_update *update)
 {
     bool lost = core->leading && (update->role != RAFT_LEADER || update->term != core->term);
     if (update->leader != RAFT_NONE && (update->leader != core->leader || update->term != core->elected.term)) {
-        core->elected.is_news = true;
+        core->elected.unannounced = true;
         core->elected.ms = core->now_ms;
         core->elected.term = update->term;
         core->elected.previous = core->elected.leader;
@@ -104,8 +104,8 @@ static void handle_update(struct core *core, const struct raft_update *update)
 /* Notifies the requests that wait for a leader, or that a leader change affects. */
 static void notify_waiters(struct core *core)
 {
-    if (core->elected.is_news) {
-        core->elected.is_news = false;
+    if (core->elected.unannounced) {
+        core->elected.unannounced = false;
         propose_leader_changed(core);
         read_leader_changed(core);
         lease_forward_leader_changed(core);

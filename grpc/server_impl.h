@@ -162,7 +162,7 @@ struct stream {
     const char *malformed;         /* error text for the last malformed header; NULL = none */
     struct bytes bad_type, method; /* a non-gRPC content-type, a non-POST method; in the arena, or data NULL */
     bool half_closed;              /* END_STREAM was received */
-    bool end_told;                 /* END_STREAM was processed, after all messages before it */
+    bool end_delivered;            /* END_STREAM was processed, after all messages before it */
     bool gzip;                     /* request says grpc-encoding: gzip */
     bool held;                     /* between call_hold and call_resume */
     bool in_message;               /* inside the service's on_message or open */

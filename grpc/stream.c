@@ -286,12 +286,12 @@ static void consume(struct stream *s, size_t n)
 }
 
 /* Processes END_STREAM, once all messages before it are delivered. */
-static void tell_end(struct stream *s)
+static void deliver_end(struct stream *s)
 {
-    if (s->end_told || !s->half_closed || paused(s) || s->backlog.len > 0 || !takes_messages(s)) {
+    if (s->end_delivered || !s->half_closed || paused(s) || s->backlog.len > 0 || !takes_messages(s)) {
         return;
     }
-    s->end_told = true;
+    s->end_delivered = true;
     if (s->phase == STREAM_BODY && s->call.route->kind == CALL_SERVER_STREAM) {
         stream_deliver_only(s);
     } else if (s->phase == STREAM_BODY) {
@@ -335,7 +335,7 @@ void stream_end(struct stream *s)
         http_request_data_end(s->page);
         return;
     }
-    tell_end(s);
+    deliver_end(s);
 }
 
 void stream_resume(struct stream *s)
@@ -356,7 +356,7 @@ void stream_resume(struct stream *s)
     }
     buffer_free(&backlog);
     stream_recount(s);
-    tell_end(s);
+    deliver_end(s);
 }
 
 /* --- cancellation and closing ------------------------------------------------------------------------------------- */

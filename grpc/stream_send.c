@@ -138,7 +138,7 @@ static size_t pull_source(struct stream *s, uint8_t *out, size_t cap)
     return (size_t)n;
 }
 
-static void tell_writable(struct stream *s)
+static void notify_writable(struct stream *s)
 {
     if (s->was_full && s->phase == STREAM_RUNNING && s->out.total < STREAM_QUEUE_BYTES / 2) {
         s->was_full = false;
@@ -166,7 +166,7 @@ static ssize_t read_payload(nghttp2_session *session, int32_t id, uint8_t *buf, 
     if (n < length && s->source != NULL) {
         n += pull_source(s, payload + n, length - n);
     }
-    tell_writable(s);
+    notify_writable(s);
     *flags = NGHTTP2_DATA_FLAG_NO_COPY;
     if (s->phase == STREAM_ENDED && s->out.total == 0 && s->source == NULL) {
         *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;

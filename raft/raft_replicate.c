@@ -73,7 +73,7 @@ static bool lacks_commit(const struct raft *r, const struct member *m)
 /* Whether to send a MsgApp only for the commit index. That would wake the follower, and its response the leader, so it
  * waits briefly for the next entries. It does not wait if a client of that follower needs the commit, or for a
  * configuration change: once the leader has applied a removal, it sends that member nothing more. */
-static bool tells_commit(struct raft *r, const struct member *m)
+static bool should_send_commit(struct raft *r, const struct member *m)
 {
     if (!lacks_commit(r, m)) {
         return false;
@@ -98,7 +98,7 @@ static void send_appends(struct raft *r, struct member *m)
         }
         size_t count;
         const struct raft_entry *entries = next_entries(r, m, &count);
-        if (count == 0 && !m->append_wanted && !tells_commit(r, m)) {
+        if (count == 0 && !m->append_wanted && !should_send_commit(r, m)) {
             return;
         }
         send_append(r, m, entries, count);

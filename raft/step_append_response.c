@@ -21,8 +21,8 @@ static void rejected(struct raft *r, const struct raft_message *m, struct member
 static void accepted(struct raft *r, const struct raft_message *m, struct member *from)
 {
     struct raft_progress *p = &from->progress;
-    bool news = progress_acknowledged(from, m->index);
-    if (!news && !(p->match == m->index && p->state == RAFT_PROBE)) {
+    bool advanced = progress_acknowledged(from, m->index);
+    if (!advanced && !(p->match == m->index && p->state == RAFT_PROBE)) {
         return;
     }
     switch (p->state) {

@@ -70,7 +70,7 @@ static struct core_config core_settings(struct member *member, bool have_log)
         .batch_interval_ms = (uint32_t)(config->backend_batch_interval_ns / 1000000),
         .defer_small_batches = config->backend_batch_interval_ns == 0,
         .snapshot_count = config->snapshot_count,
-        .checkpoints_told = config->etcd_readable,
+        .explicit_checkpoints = config->etcd_readable,
         .lease_connections = fd_limits_for_leases(),
         .strict_reconfig = config->strict_reconfig_check,
         .auto_compact_period_ms = ((uint64_t)config->auto_compaction_period_ns + 999999) / 1000000,

@@ -42,7 +42,7 @@ static bool find(const char *name, struct address *out)
 }
 
 /* Sends one datagram. Returns 0 or an errno; EAGAIN means that the socket stayed full for a second. */
-static int tell(const char *text)
+static int send_state(const char *text)
 {
     struct address address;
     const struct timeval patience = {.tv_sec = 1};
@@ -60,12 +60,12 @@ static int tell(const char *text)
     return error;
 }
 
-static void tell_ready(void)
+static void send_ready(void)
 {
     int error;
     log_info("notifying init daemon");
     do {
-        error = tell(manager.ready.text);
+        error = send_state(manager.ready.text);
     } while (error == EAGAIN && !atomic_load(&manager.ending));
     if (error == 0) {
         log_info("successfully notified init daemon");
@@ -81,14 +81,14 @@ static void *run(void *arg)
     list_init(&words);
     while (mailbox_wait_ms(&manager.words, &words, EXTEND_EACH_MS)) {
         if (list_empty(&words) && atomic_load(&manager.busy)) {
-            tell(EXTEND); /* a failure is harmless: the message is repeated */
+            send_state(EXTEND); /* a failure is harmless: the message is repeated */
         }
         for (struct list *node; (node = list_pop_front(&words)) != NULL;) {
             struct word *word = container_of(node, struct word, node);
             if (word == &manager.ready) {
-                tell_ready();
+                send_ready();
             } else {
-                tell(word->text);
+                send_state(word->text);
             }
         }
     }

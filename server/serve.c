@@ -65,7 +65,7 @@ static bool run_core(struct loop_hook *hook)
     struct core *core = serving->member.core;
     /* Read the clock after the sockets, so that a lease's TTL never starts before its renewal was sent. */
     uint64_t now_ms = clock_monotonic_ns() / 1000000;
-    log_events_late(&serving->news, now_ms);
+    log_events_late(&serving->events, now_ms);
     bool more = core_turn(core, now_ms, member_wall_ms());
     member_check_cluster_version(core_kv(core)); /* before this iteration's output is sent */
     uint64_t deadline = core_deadline(core);
@@ -75,7 +75,7 @@ static bool run_core(struct loop_hook *hook)
         loop_timer_set(&serving->loop, &serving->core_timer, deadline);
     }
     leadership_log(&serving->leadership);
-    log_events_write(&serving->news, now_ms, deadline);
+    log_events_write(&serving->events, now_ms, deadline);
     log_maintenance_write(&serving->member);
     if (!serving->served && !serving->stopping) {
         notify_busy(core_has_leader(core)); /* with a leader, the member is catching up */
@@ -239,8 +239,10 @@ static void offer_metrics(struct serving *serving)
 {
     bool extensive = strcmp(serving->config->metrics, "extensive") == 0;
     process_metrics_add(&serving->process_metrics, &serving->metrics);
-    serving->server_metrics = (struct server_metrics){
-        .member = &serving->member, .peers = &serving->peers, .news = &serving->news, .services = &serving->services};
+    serving->server_metrics = (struct server_metrics){.member = &serving->member,
+                                                      .peers = &serving->peers,
+                                                      .events = &serving->events,
+                                                      .services = &serving->services};
     server_metrics_add(&serving->server_metrics, &serving->metrics);
     serving->call_metrics = (struct metrics_calls){.server = serving->server, .extensive = extensive};
     metrics_calls_add(&serving->call_metrics, &serving->metrics);
@@ -349,7 +351,7 @@ static void open_client_ports(struct serving *serving)
     serve_listen_to_clients(serving, &config->listen_client_http_urls, SERVER_HTTP_ONLY);
 }
 
-static void tell_served(const struct url_list *urls, const char *traffic)
+static void log_served(const struct url_list *urls, const char *traffic)
 {
     for (size_t i = 0; i < urls->count; i++) {
         const struct url *url = &urls->items[i];
@@ -375,8 +377,8 @@ static void ready(void *arg)
     serving->served = true;
     notify_ready();
     bool apart = config->listen_client_http_urls.count > 0;
-    tell_served(&config->listen_client_urls, apart ? "grpc" : "grpc+http");
-    tell_served(&config->listen_client_http_urls, "http");
+    log_served(&config->listen_client_urls, apart ? "grpc" : "grpc+http");
+    log_served(&config->listen_client_http_urls, "http");
 }
 
 static void still_not_ready(struct loop_timer *timer)
@@ -452,7 +454,7 @@ void serve_open_member(struct serving *serving, struct config *config)
     leadership_init(&serving->leadership, &serving->peers);
     serving->restart.fire = restart_due;
     repair_restart_attach(&serving->restart);
-    log_events_init(&serving->news, &serving->member);
+    log_events_init(&serving->events, &serving->member);
     log_maintenance_begin(&serving->member);
     audit_log_start(&serving->audit, &serving->loop, config);
 }

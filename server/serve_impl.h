@@ -50,7 +50,7 @@ struct serving {
     struct peers peers;
     struct leadership leadership;
     struct stop_notice stop_notice;
-    struct log_events news;
+    struct log_events events;
     struct backup backup;
     struct metrics_endpoint metrics;
     struct process_metrics process_metrics;

@@ -28,7 +28,7 @@ struct snapshot_input {
     struct backend *backend;
     struct backend_read *view;
     unsigned table; /* position in snapshot_tables */
-    bool bucket_told;
+    bool bucket_visited;
     struct buffer cursor; /* the key at which the next slice resumes */
     uint64_t rows_done, rows_all;
     uint64_t member_id;
@@ -232,9 +232,9 @@ static int table_slice(struct snapshot_input *input, struct snapshot_visitor *vi
     struct scan s = {.input = input, .visitor = visitor, .rows = rows};
     struct buffer from = input->cursor;
     int error = 0;
-    if (!input->bucket_told) {
+    if (!input->bucket_visited) {
         error = visitor->bucket(visitor, bytes_str(backend_table_name(table)));
-        input->bucket_told = true;
+        input->bucket_visited = true;
     }
     input->cursor = (struct buffer){0};
     error = error != 0 ? error : backend_scan(input->view, table, buffer_bytes(&from), visit, &s);
@@ -256,7 +256,7 @@ static int backend_step(struct snapshot_input *input, struct snapshot_visitor *v
             return progress;
         }
         input->table++;
-        input->bucket_told = false;
+        input->bucket_visited = false;
     }
     return SNAPSHOT_DONE;
 }

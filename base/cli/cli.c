@@ -12,7 +12,7 @@
 
 /* Explains a "permission denied" error: such an error names only the requested path, so this prints which directory
  * denies access, and to which user. The path is the text before a colon, and may contain spaces. */
-static void tell_whose(const char *error)
+static void explain_denied(const char *error)
 {
     struct arena arena = {0};
     struct permission lacking;
@@ -41,7 +41,7 @@ int cli_fail(int status, const char *format, ...)
     va_end(args);
     fflush(stdout);
     fprintf(stderr, "%s%s\n", wrap_coloured(stderr) ? "\033[1;31mError:\033[0m " : "Error: ", error);
-    tell_whose(error);
+    explain_denied(error);
     free(error);
     return status;
 }

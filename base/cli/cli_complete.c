@@ -68,8 +68,8 @@ static bool was_given(const struct completion *c, const struct cli_flag *flag)
 static void offer(const struct completion *c, const char *begin, const char *candidate, const char *about)
 {
     if (strncmp(candidate, begin, strlen(begin)) == 0) {
-        bool tell = c->described && about != NULL && *about != '\0';
-        buffer_printf(c->out, "%s%s%s\n", candidate, tell ? "\t" : "", tell ? about : "");
+        bool describe = c->described && about != NULL && *about != '\0';
+        buffer_printf(c->out, "%s%s%s\n", candidate, describe ? "\t" : "", describe ? about : "");
     }
 }
 

@@ -98,7 +98,7 @@ int cli_fail_unknown(const struct cli_program *program, const struct cli_command
 {
     const char *blank = parent == NULL ? "" : " ", *above = parent == NULL ? "" : parent->path;
     struct buffer similar = {0};
-    bool told = false;
+    bool suggested = false;
     for (size_t i = 0; i < program->command_count; i++) {
         const struct cli_command *c = &program->commands[i];
         bool close = distance(word, cli_name(c)) <= 2 || strncasecmp(cli_name(c), word, strlen(word)) == 0;
@@ -111,10 +111,10 @@ int cli_fail_unknown(const struct cli_program *program, const struct cli_command
     for (int times = program->repeats_errors ? 2 : 1; times > 0; times--) {
         cli_fail(CLI_ERROR, "unknown command \"%s\" for \"%s%s%s\"%s%s", word, program->name, blank, above, hint,
                  (const char *)similar.data);
-        if (!told) {
+        if (!suggested) {
             fprintf(stderr, "Run '%s%s%s --help' for usage.\n", program->name, blank, above);
         }
-        told = true;
+        suggested = true;
     }
     buffer_free(&similar);
     return CLI_ERROR;

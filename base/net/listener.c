@@ -56,19 +56,19 @@ static void on_look(struct loop_timer *timer)
     uint64_t now = loop_now_ms(l->loop);
     if (somebody_waits(l)) {
         l->waited_ms = now;
-        if (l->told_ms == 0) {
-            l->told_ms = now;
+        if (l->logged_ms == 0) {
+            l->logged_ms = now;
             log_warn("connection limit reached; new connections wait until others close",
                      log_str("address", l->address), log_uint("connections", l->count),
                      log_uint("connections-of-all-ports", l->loop->connections),
                      log_str("advice", "raise the open file limit (LimitNOFILE=, ulimit -Hn)"));
         }
-    } else if (l->told_ms != 0 && now - l->waited_ms >= CALM_MS) {
+    } else if (l->logged_ms != 0 && now - l->waited_ms >= CALM_MS) {
         log_info("accepting new connections again", log_str("address", l->address), log_uint("connections", l->count),
-                 log_duration("took", (l->waited_ms - l->told_ms) * 1000000));
-        l->told_ms = 0;
+                 log_duration("took", (l->waited_ms - l->logged_ms) * 1000000));
+        l->logged_ms = 0;
     }
-    if (l->told_ms != 0 || at_limit(l)) {
+    if (l->logged_ms != 0 || at_limit(l)) {
         look_later(l);
     }
 }

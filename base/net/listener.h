@@ -21,7 +21,7 @@ struct listener {
     bool paused, closed, gone;
     bool starved;           /* the last accept failed for lack of descriptors or memory */
     struct loop_timer look; /* checks for waiting connections while the listener is at a limit */
-    uint64_t told_ms;       /* when the limit warning was logged; 0 = no warning is active */
+    uint64_t logged_ms;     /* when the limit warning was logged; 0 = no warning is active */
     uint64_t waited_ms;     /* when a connection was last seen waiting */
     char address[128];      /* the bound address, "127.0.0.1:2379", with the real port if 0 was requested */
     char *unlink_path;      /* Unix socket to remove on close */

@@ -94,15 +94,15 @@ static struct histories histories_in(struct round *r, const struct status *statu
     const Kedgepb__History *all[MACHINES_MAX * (MACHINES_MAX + 4)];
     size_t count = 0;
     for (size_t i = 0; i < status->count; i++) {
-        const Kedgepb__Vitals *said = status->members[i].said;
-        if (said != NULL && (said->history->id != 0 || said->n_conflicts > 0)) {
-            all[count++] = said->history;
+        const Kedgepb__Vitals *vitals = status->members[i].vitals;
+        if (vitals != NULL && (vitals->history->id != 0 || vitals->n_conflicts > 0)) {
+            all[count++] = vitals->history;
         }
     }
     for (size_t i = 0; i < status->count; i++) {
-        const Kedgepb__Vitals *said = status->members[i].said;
-        for (size_t k = 0; said != NULL && k < said->n_conflicts && count < sizeof all / sizeof all[0]; k++) {
-            all[count++] = said->conflicts[k];
+        const Kedgepb__Vitals *vitals = status->members[i].vitals;
+        for (size_t k = 0; vitals != NULL && k < vitals->n_conflicts && count < sizeof all / sizeof all[0]; k++) {
+            all[count++] = vitals->conflicts[k];
         }
     }
     return histories_of(&r->arena, all, count);

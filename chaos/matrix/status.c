@@ -76,7 +76,7 @@ struct status status_of(struct member *m, struct arena *arena)
             (struct diagnosis_member){.id = listed[i].id,
                                       .name = listed[i].name,
                                       .learner = listed[i].learner,
-                                      .said = responds ? vitals_tell(&member_of(at)->vitals, arena) : NULL};
+                                      .vitals = responds ? vitals_report(&member_of(at)->vitals, arena) : NULL};
     }
     status.diagnosis = diagnose(arena, status.members, status.count);
     return status;

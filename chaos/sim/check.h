@@ -71,7 +71,7 @@ struct sim_op {
     int64_t floor;        /* highest revision that was known to somebody when it began */
     uint64_t index;       /* its entry; 0 = not met yet */
     bool acknowledged;
-    struct model_outcome told, is;
+    struct model_outcome reported, is;
 };
 
 void sim_check_applied(struct sim_member *m); /* after each turn */
@@ -87,7 +87,7 @@ struct sim_read {
 };
 
 void sim_check_proposed(struct sim *s, uint64_t id, uint64_t digest);
-void sim_check_acknowledged(struct sim *s, uint64_t id, const struct model_outcome *told);
+void sim_check_acknowledged(struct sim *s, uint64_t id, const struct model_outcome *reported);
 void sim_check_answered(struct sim *s); /* after each turn: what was acknowledged is in the log */
 void sim_check_read(struct sim *s, struct sim_read read, int64_t floor);
 /* From check_commit.c: an entry with this request was applied. false = nobody proposed it. */
@@ -120,7 +120,7 @@ enum sim_lease_state { SIM_LEASE_UNKNOWN, SIM_LEASE_LIVE, SIM_LEASE_GONE };
 enum sim_lease_state sim_lease_state(const struct sim *s, int64_t id); /* after all that any member has applied */
 /* A renewal is linearizable with the grant and the revocation of its lease. `before`: the state at its start. */
 void sim_check_renewal(struct sim_member *m, int64_t id, enum sim_lease_state before, int error);
-void sim_check_lease_told(struct sim *s, int64_t id, uint64_t until_ms);
+void sim_check_lease_promised(struct sim *s, int64_t id, uint64_t until_ms);
 void sim_check_lease_revoked(struct sim *s, int64_t id); /* by a member itself, applied now */
 
 /* --- state -------------------------------------------------------------------------------------------------------- */
@@ -174,8 +174,8 @@ struct sim_check {
     struct sim_users *users; /* one for each change */
     size_t users_count, users_capacity;
 
-    uint64_t *told; /* [i] = lease i + 1 lasts at least until then, its holder was told */
-    size_t told_count;
+    uint64_t *promised; /* [i] = lease i + 1 lasts at least until then, its holder was told */
+    size_t promised_count;
 
     uint64_t heal_from_ms, heal_until_ms; /* 0 = not waiting */
     size_t repair_lost_log_count;

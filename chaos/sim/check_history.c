@@ -68,18 +68,19 @@ static struct sim_op *find(struct sim_check *c, uint64_t id)
 static void judge(struct sim *s, struct sim_op *op)
 {
     struct sim_check *c = &s->check;
-    const struct model_outcome *told = &op->told, *is = &op->is;
-    bool same = told->error == is->error && told->deleted == is->deleted && told->succeeded == is->succeeded &&
-                told->digest == is->digest && (told->revision == 0 || told->revision == is->revision);
+    const struct model_outcome *reported = &op->reported, *is = &op->is;
+    bool same = reported->error == is->error && reported->deleted == is->deleted &&
+                reported->succeeded == is->succeeded && reported->digest == is->digest &&
+                (reported->revision == 0 || reported->revision == is->revision);
     if (!same) {
         sim_fail(s,
                  "request %" PRIx64 " was told error %d revision %" PRId64 " deleted %" PRId64
                  " succeeded %d, the model says %d %" PRId64 " %" PRId64 " %d",
-                 op->id, told->error, told->revision, told->deleted, told->succeeded, is->error, is->revision,
-                 is->deleted, is->succeeded);
+                 op->id, reported->error, reported->revision, reported->deleted, reported->succeeded, is->error,
+                 is->revision, is->deleted, is->succeeded);
     }
-    if (told->revision > c->floor) {
-        c->floor = told->revision;
+    if (reported->revision > c->floor) {
+        c->floor = reported->revision;
     }
     if (op->index > c->floor_index) {
         c->floor_index = op->index;
@@ -87,12 +88,12 @@ static void judge(struct sim *s, struct sim_op *op)
     c->unlogged--;
 }
 
-void sim_check_acknowledged(struct sim *s, uint64_t id, const struct model_outcome *told)
+void sim_check_acknowledged(struct sim *s, uint64_t id, const struct model_outcome *reported)
 {
     struct sim_check *c = &s->check;
     struct sim_op *op = find(c, id);
     op->acknowledged = true;
-    op->told = *told;
+    op->reported = *reported;
     c->unlogged++;
     c->last_acknowledged = (size_t)(op - c->ops);
     s->result->acknowledged++;
@@ -107,7 +108,7 @@ void sim_check_answered(struct sim *s)
     if (c->unlogged > 0) {
         const struct sim_op *op = &c->ops[c->last_acknowledged];
         sim_fail(s, "request %" PRIx64 " was acknowledged with error %d revision %" PRId64 " and is not in the log",
-                 op->id, op->told.error, op->told.revision);
+                 op->id, op->reported.error, op->reported.revision);
     }
 }
 

@@ -7,26 +7,27 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-void sim_check_lease_told(struct sim *s, int64_t id, uint64_t until_ms)
+void sim_check_lease_promised(struct sim *s, int64_t id, uint64_t until_ms)
 {
     struct sim_check *c = &s->check;
-    while (c->told_count < (size_t)id) {
-        if ((c->told_count & (c->told_count + 1)) == 0) {
-            c->told = mem_realloc(c->told, (c->told_count * 2 + 1) * sizeof *c->told);
+    while (c->promised_count < (size_t)id) {
+        if ((c->promised_count & (c->promised_count + 1)) == 0) {
+            c->promised = mem_realloc(c->promised, (c->promised_count * 2 + 1) * sizeof *c->promised);
         }
-        c->told[c->told_count++] = 0;
+        c->promised[c->promised_count++] = 0;
     }
-    uint64_t *told = &c->told[id - 1];
-    *told = until_ms > *told ? until_ms : *told;
+    uint64_t *promised = &c->promised[id - 1];
+    *promised = until_ms > *promised ? until_ms : *promised;
 }
 
 void sim_check_lease_revoked(struct sim *s, int64_t id)
 {
     const struct sim_check *c = &s->check;
     s->result->expired++;
-    uint64_t told = id > 0 && (size_t)id <= c->told_count ? c->told[id - 1] : 0;
-    if (s->now_ms < told) {
-        sim_fail(s, "lease %" PRId64 " has expired, its holder was told that it lasts until %" PRIu64 " ms", id, told);
+    uint64_t promised = id > 0 && (size_t)id <= c->promised_count ? c->promised[id - 1] : 0;
+    if (s->now_ms < promised) {
+        sim_fail(s, "lease %" PRId64 " has expired, its holder was told that it lasts until %" PRIu64 " ms", id,
+                 promised);
     }
 }
 

@@ -49,7 +49,7 @@ static bool committed(struct sim *s)
         return true;
     }
     if (s->now_ms > c->heal_until_ms && !s->quiet) {
-        sim_tell(s);
+        sim_print_state(s);
         sim_fail(s, "nothing was committed for %llu ms after all was mended",
                  (unsigned long long)(s->now_ms - c->heal_from_ms));
     }
@@ -67,7 +67,7 @@ static bool stored(struct sim *s)
         return false;
     }
     if (majority_has_space(s)) {
-        sim_tell(s);
+        sim_print_state(s);
         sim_fail(s, "nothing was stored for %llu ms, though a majority has room",
                  (unsigned long long)(s->now_ms - c->heal_from_ms));
     }

@@ -21,7 +21,7 @@ void sim_check_free(struct sim *s)
     free(c->ops);
     free(c->log);
     free(c->voters);
-    free(c->told);
+    free(c->promised);
     free(c->users);
 }
 

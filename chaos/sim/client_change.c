@@ -21,45 +21,45 @@ static int64_t some_lease(struct sim_client *c)
 
 /* --- changes ------------------------------------------------------------------------------------------------------ */
 
-static void told_operations(const Etcdserverpb__TxnResponse *response, struct model_outcome *told)
+static void read_operations(const Etcdserverpb__TxnResponse *response, struct model_outcome *reported)
 {
     for (size_t i = 0; i < response->n_responses; i++) {
         const Etcdserverpb__ResponseOp *op = response->responses[i];
         if (op->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE) {
-            told->deleted += op->response_delete_range->deleted;
+            reported->deleted += op->response_delete_range->deleted;
         } else if (op->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE) {
-            told->digest ^= sim_client_digest(op->response_range->kvs, op->response_range->n_kvs);
+            reported->digest ^= sim_client_digest(op->response_range->kvs, op->response_range->n_kvs);
         } else if (op->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_TXN) {
-            told_operations(op->response_txn, told);
+            read_operations(op->response_txn, reported);
         }
     }
 }
 
-static void told_txn(const Etcdserverpb__TxnResponse *response, struct model_outcome *told)
+static void read_txn(const Etcdserverpb__TxnResponse *response, struct model_outcome *reported)
 {
-    told->revision = response->header->revision;
-    told->succeeded = response->succeeded;
-    told_operations(response, told);
+    reported->revision = response->header->revision;
+    reported->succeeded = response->succeeded;
+    read_operations(response, reported);
 }
 
-static struct model_outcome told_by(const struct sim_client *c, const ProtobufCMessage *response)
+static struct model_outcome outcome_of(const struct sim_client *c, const ProtobufCMessage *response)
 {
-    struct model_outcome told = {0};
+    struct model_outcome reported = {0};
     switch (c->kind) {
     case OP_PUT:
-        told.revision = ((const Etcdserverpb__PutResponse *)response)->header->revision;
+        reported.revision = ((const Etcdserverpb__PutResponse *)response)->header->revision;
         break;
     case OP_DELETE:
-        told.revision = ((const Etcdserverpb__DeleteRangeResponse *)response)->header->revision;
-        told.deleted = ((const Etcdserverpb__DeleteRangeResponse *)response)->deleted;
+        reported.revision = ((const Etcdserverpb__DeleteRangeResponse *)response)->header->revision;
+        reported.deleted = ((const Etcdserverpb__DeleteRangeResponse *)response)->deleted;
         break;
     case OP_TXN:
-        told_txn((const Etcdserverpb__TxnResponse *)response, &told);
+        read_txn((const Etcdserverpb__TxnResponse *)response, &reported);
         break;
     default:
         break;
     }
-    return told;
+    return reported;
 }
 
 /* The state machine's own answers. After any other error nobody knows what became of the request. */
@@ -82,14 +82,14 @@ static void changed(struct core_request *request, int error, ProtobufCMessage *r
     c->proposed = false;
     sim_trace(c->sim, "answer", c->op_id, (uint64_t)(int64_t)error);
     if (decided(error)) {
-        struct model_outcome told = {.error = error};
+        struct model_outcome reported = {.error = error};
         if (error == 0) {
-            told = told_by(c, response);
+            reported = outcome_of(c, response);
         }
-        sim_check_acknowledged(c->sim, c->op_id, &told);
+        sim_check_acknowledged(c->sim, c->op_id, &reported);
         if (error == 0 && c->kind == OP_GRANT) {
             int64_t ttl = ((const Etcdserverpb__LeaseGrantResponse *)response)->ttl;
-            sim_check_lease_told(c->sim, c->lease, holds_until(c, ttl));
+            sim_check_lease_promised(c->sim, c->lease, holds_until(c, ttl));
         }
     }
     sim_client_rest(c);
@@ -250,7 +250,7 @@ static void renewed(struct core_lease_call *call, int error)
     sim_trace(c->sim, "keepalive", (uint64_t)call->id, (uint64_t)(int64_t)error);
     sim_check_renewal(c->at, call->id, container_of(call, struct sim_renewal, call)->before, error);
     if (error == 0) {
-        sim_check_lease_told(c->sim, call->id, holds_until(c, call->ttl_s));
+        sim_check_lease_promised(c->sim, call->id, holds_until(c, call->ttl_s));
     }
     if (--c->renewing == 0) {
         sim_client_rest(c);

@@ -185,7 +185,7 @@ static void await_repair(struct sim *s, unsigned storms)
     }
     s->episodes.left_model = lacks_evidence(s);
     if (!s->episodes.left_model) {
-        sim_tell(s);
+        sim_print_state(s);
         sim_fail(s, "the cluster does not become whole");
     }
 }

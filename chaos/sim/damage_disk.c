@@ -135,14 +135,14 @@ static void drop_backend(struct sim_member *m)
 {
     backend_close(m->backend);
     m->backend = NULL;
-    m->commits_told = 0;
+    m->commits_reported = 0;
 }
 
 static void roll_backend_back(struct sim_member *m)
 {
     drop_backend(m);
     m->backend = memory_backend_copy(m->damage.old_backend, backend_open_memory());
-    m->commits_told = backend_memory_commits(m->backend);
+    m->commits_reported = backend_memory_commits(m->backend);
 }
 
 static void replace_disk(struct sim_member *m, struct memory_fs *disk)
@@ -290,7 +290,7 @@ void sim_damage_row(struct sim_member *m)
     }
     struct backend_op put = {BACKEND_PUT, BACKEND_KEY, buffer_bytes(&d->row_key), buffer_bytes(&d->row_value)};
     CHECK(backend_commit(m->backend, &(struct backend_batch){.ops = &put, .count = 1}) == 0);
-    m->commits_told = backend_memory_commits(m->backend);
+    m->commits_reported = backend_memory_commits(m->backend);
     d->diverged = d->needs_peer = true;
     d->hits_today++;
     m->sim->check.model.may_be_corrupt = true;

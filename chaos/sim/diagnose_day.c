@@ -124,7 +124,7 @@ void sim_diagnose_health(uint64_t seed, unsigned seconds, struct sim_diagnosis *
             observer_fail(o, "nothing is wrong");
         }
     }
-    const Kedgepb__Vitals *vitals = o->members[0].said;
+    const Kedgepb__Vitals *vitals = o->members[0].vitals;
     if (!out->failed) {
         snprintf(out->sentence, sizeof out->sentence,
                  "no finding in %u s, with %u restarts, %u leadership transfers and %" PRIu64

@@ -54,7 +54,7 @@ static bool commits_new_entries(struct observer *o)
     for (unsigned second = 0; second < RECOVER_S && !o->out->failed; second++) {
         observer_second(o);
         for (unsigned i = 0; i < o->sim->member_count; i++) {
-            if (o->members[i].said != NULL && o->members[i].said->committed >= last + NEW_ENTRIES) {
+            if (o->members[i].vitals != NULL && o->members[i].vitals->committed >= last + NEW_ENTRIES) {
                 return true;
             }
         }

@@ -149,7 +149,7 @@ static bool report(struct sim_member *m)
     while (done < m->finished_count && m->finished[done].due_ms <= m->sim->now_ms) {
         struct core_job *job = m->finished[done++].job;
         if (job->kind == CORE_COMMIT || job->kind == CORE_REPACK) {
-            m->commits_told = backend_memory_commits(m->backend); /* one of them at a time */
+            m->commits_reported = backend_memory_commits(m->backend); /* one of them at a time */
         }
         core_job_done(m->core, job);
     }

@@ -342,9 +342,9 @@ static void lose_power(struct sim_member *m, bool power_loss)
     }
     /* What the core was told is durable; a commit that it wasn't told of may have happened or not. */
     size_t commits = backend_memory_commits(m->backend);
-    size_t kept = m->commits_told + random_below(&m->sim->random, commits - m->commits_told + 1);
+    size_t kept = m->commits_reported + random_below(&m->sim->random, commits - m->commits_reported + 1);
     m->backend = backend_memory_crash(m->backend, kept);
-    m->commits_told = 0;
+    m->commits_reported = 0;
 }
 
 void sim_life_crash(struct sim_member *m)

@@ -155,7 +155,7 @@ static bool read_option(struct options *o, const char *name, const char *value)
 
 /* --- telling ------------------------------------------------------------------------------------------------------ */
 
-static void tell(const struct sim_config *config, const struct sim_result *r)
+static void print_result(const struct sim_config *config, const struct sim_result *r)
 {
     if (config->recovery) {
         printf("seed %" PRIu64 ", recovery: %" PRIu64 " s, %" PRIu64 " restores matched, %" PRIu64
@@ -219,7 +219,7 @@ static double heal_percentile(const struct sim_result *sum, double part)
     return 0;
 }
 
-static void tell_cluster_totals(const struct totals *t)
+static void print_cluster_totals(const struct totals *t)
 {
     const struct sim_result *sum = &t->sum;
     double simulated = (double)sum->simulated_ms / 1000, busy = (double)sum->busy_ms / 1000;
@@ -242,14 +242,14 @@ static void tell_cluster_totals(const struct totals *t)
     }
 }
 
-static void tell_totals(const struct sim_config *config, const struct totals *t)
+static void print_totals(const struct sim_config *config, const struct totals *t)
 {
     if (config->recovery) {
         printf("sim: %" PRIu64 " seeds, %" PRIu64 " simulated seconds, %.1f s of CPU\n", t->seeds,
                t->sum.simulated_ms / 1000, t->cpu_seconds);
         sim_counters_print("sim", recovery_counters, RECOVERY_COUNTS, t->sum.counts);
     } else {
-        tell_cluster_totals(t);
+        print_cluster_totals(t);
         sim_counters_print("sim", sim_damage_counters, config->damage ? SIM_DAMAGE_COUNTS : 0, t->sum.counts);
     }
 }
@@ -291,7 +291,7 @@ static int run_seed(const struct options *o, struct totals *total)
         printf("seed %" PRIu64 ", %s: FAILED: %s\n", o->config.seed, world_of(&o->config), first.message);
         return 1;
     }
-    tell(&o->config, &first);
+    print_result(&o->config, &first);
     fflush(stdout);
     add(total, &first);
     if (o->once) {
@@ -423,7 +423,7 @@ int main(int argc, char **argv)
                                : total.seeds < o.seeds;
     }
     if (total.seeds > 1 || o.seconds > 0) {
-        tell_totals(&o.config, &total);
+        print_totals(&o.config, &total);
     }
     return 0;
 }

@@ -167,7 +167,7 @@ uint64_t sim_member_due(const struct sim_member *m)
     return earlier(due, m->crash_ms);
 }
 
-static void tell_of_connections(struct sim_member *m)
+static void report_connections(struct sim_member *m)
 {
     if (m->connected) {
         m->connected = false;
@@ -211,7 +211,7 @@ static void turns(struct sim_member *m)
 {
     struct sim *s = m->sim;
     m->dirty = false;
-    tell_of_connections(m);
+    report_connections(m);
     unsigned count = 0;
     bool more = true;
     while (more && !m->crashed && !s->result->failed) {

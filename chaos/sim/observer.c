@@ -34,7 +34,7 @@ void observer_second(struct observer *o)
         o->members[i] = (struct diagnosis_member){.id = m->id, .name = observer_name(m), .clock_ahead_ms = m->wall_ms};
         if (sim_member_awake(m)) {
             vitals_second(&o->vitals[i]);
-            o->members[i].said = vitals_tell(&o->vitals[i], &o->arena);
+            o->members[i].vitals = vitals_report(&o->vitals[i], &o->arena);
         }
     }
     o->diagnosis = diagnose(&o->arena, o->members, o->sim->member_count);

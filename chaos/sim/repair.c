@@ -82,7 +82,7 @@ static int set_backend_aside(struct start *start, const char *dir, bool keep_spa
         free(path);
         backend_close(m->backend);
         m->backend = NULL;
-        m->commits_told = 0;
+        m->commits_reported = 0;
         m->damage.backend = SIM_BACKEND_SOUND;
         m->damage.diverged = false;
     }
@@ -297,7 +297,7 @@ bool sim_repair_start(struct sim_member *m)
         return false;
     }
     m->sim->episodes.milestone |= r->start.joined;
-    m->commits_told = backend_memory_commits(m->backend);
+    m->commits_reported = backend_memory_commits(m->backend);
     r->marks = r->start.facts.files.marks & (REPAIR_MARK_PROMOTE | REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED);
     m->wal = r->start.wal;
     m->contents = r->start.contents;

@@ -38,7 +38,7 @@ void sim_trace(struct sim *s, const char *what, uint64_t a, uint64_t b)
 }
 
 /* Where everybody stands, for the story. */
-void sim_tell(struct sim *s)
+void sim_print_state(struct sim *s)
 {
     for (size_t i = 0; i < s->check.model.alarm_count && s->config.verbose; i++) {
         fprintf(stderr, "member %llx has no space\n", (unsigned long long)s->check.model.alarms[i]);
@@ -161,7 +161,7 @@ bool sim_pass(struct sim *s, uint64_t until, bool (*enough)(struct sim *s))
 void sim_must(struct sim *s, bool (*enough)(struct sim *s), uint64_t within_ms, const char *failure)
 {
     if (!s->result->failed && !sim_pass(s, s->now_ms + within_ms, enough) && !s->result->failed) {
-        sim_tell(s);
+        sim_print_state(s);
         sim_fail(s, "%s", failure);
     }
 }

@@ -139,7 +139,7 @@ struct sim_member {
     uint64_t start_ms;
     struct memory_fs *disk;
     struct backend *backend;
-    size_t commits_told; /* commits that the core knows to be durable */
+    size_t commits_reported; /* commits that the core knows to be durable */
     struct buffer left_index, new_index;
     struct sim_snapshot_file *snapshots;
     size_t snapshot_count;
@@ -253,7 +253,7 @@ uint64_t sim_between(struct sim *s, uint64_t from, uint64_t to); /* both include
 /* run.c */
 struct sim *sim_new(const struct sim_config *config, struct sim_result *result);
 void sim_free(struct sim *s);
-void sim_tell(struct sim *s); /* where everybody stands, if the story is told */
+void sim_print_state(struct sim *s); /* where everybody stands, if the story is told */
 /* Lets time pass until `until`, or until `enough` says so (then true). */
 bool sim_pass(struct sim *s, uint64_t until, bool (*enough)(struct sim *s));
 void sim_must(struct sim *s, bool (*enough)(struct sim *s), uint64_t within_ms, const char *failure);

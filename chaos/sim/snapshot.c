@@ -310,7 +310,7 @@ int sim_snapshot_build(struct sim_member *m, struct raft_position at, struct kv 
 void sim_snapshot_place(struct sim_member *m, struct raft_position at)
 {
     CHECK(m->built != NULL);
-    m->commits_told = backend_memory_commits(m->built);
+    m->commits_reported = backend_memory_commits(m->built);
     m->built = NULL;
     m->damage.backend = SIM_BACKEND_SOUND;
     m->sim->episodes.left_model |= m->damage.diverged;

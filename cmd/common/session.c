@@ -43,7 +43,7 @@ static const char *shown_value(struct arena *arena, const struct cli_value *valu
 }
 
 /* For --debug: prints the global settings in the form of environment variables. */
-static void tell_settings(struct cli_call *call)
+static void print_settings(struct cli_call *call)
 {
     const struct cli_value *sorted[64];
     size_t count = 0;
@@ -199,8 +199,9 @@ static void on_waiting(void *owner, struct client *client, uint64_t since_ms)
     enum { PERSON_MS = 1000, LOG_MS = 5000 };
     struct session *s = owner;
     struct arena arena = {0};
-    if (!s->quiet && s->told_ms != since_ms && now_ms() - since_ms >= (isatty(STDERR_FILENO) ? PERSON_MS : LOG_MS)) {
-        s->told_ms = since_ms;
+    if (!s->quiet && s->reported_ms != since_ms &&
+        now_ms() - since_ms >= (isatty(STDERR_FILENO) ? PERSON_MS : LOG_MS)) {
+        s->reported_ms = since_ms;
         fprintf(stderr, "No connection yet: %s\n", client_connect_errors(client, &arena));
         arena_free(&arena);
     }
@@ -217,7 +218,7 @@ static int check_limits(const struct cli_call *call)
                           send);
 }
 
-static void tell_left_out(const char *url)
+static void warn_left_out(const char *url)
 {
     fprintf(stderr, "ignoring discovered insecure endpoint \"%s\"\n", url);
 }
@@ -233,7 +234,7 @@ static int discover(struct cli_call *call, const char *const **out)
         return error == NULL ? 0 : cli_fail(CLI_ERROR, "%s", error);
     }
     if (!cli_bool(call, "insecure-discovery")) {
-        srv_clients_secure(&found, tell_left_out);
+        srv_clients_secure(&found, warn_left_out);
     }
     *out = found.count > 0 ? found.urls : *out;
     return 0;
@@ -247,7 +248,7 @@ static int open_settings(struct session *s, struct cli_call *call, bool known)
     *s = (struct session){.call = call, .printer = {.arena = &call->arena}};
     cli_take_variables(call, watches ? watch_variables : NULL);
     if (cli_bool(call, "debug")) {
-        tell_settings(call);
+        print_settings(call);
     }
     int status = check_files(call);
     if (status != 0) {
@@ -400,7 +401,7 @@ static void explain(const struct session *s, struct client *client, struct arena
     const char *trouble = client_connect_errors(client, arena);
     if (endpoint != NULL) {
         explain_answer(s, arena, endpoint);
-    } else if (trouble != NULL && (client != s->client || s->told_ms == 0)) {
+    } else if (trouble != NULL && (client != s->client || s->reported_ms == 0)) {
         fprintf(stderr, "No connection: %s\n", trouble);
     }
 }

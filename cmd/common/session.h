@@ -25,8 +25,8 @@ struct session {
     size_t send_limit;            /* --max-request-bytes, 2 MiB if not given */
     struct session_tls tls;
     struct login login;
-    uint64_t told_ms; /* start of the last wait for a connection that was reported */
-    bool quiet;       /* the causes of waits and timeouts are not printed, because the command reports them itself */
+    uint64_t reported_ms; /* start of the last wait for a connection that was reported */
+    bool quiet; /* the causes of waits and timeouts are not printed, because the command reports them itself */
 };
 
 /* Reads the settings and creates the client. Returns 0, or prints an error and returns an exit status. */

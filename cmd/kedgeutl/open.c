@@ -189,17 +189,18 @@ static void stop(pid_t child)
 static const char *serve(struct scratch *p, const char *listen, const struct sockaddr_in *address, int64_t revision,
                          int64_t wait_s)
 {
-    bool told = false, running = true;
+    bool announced = false, running = true;
     time_t begun = time(NULL);
     pid_t child = start(p, listen);
     if (child < 0) {
         return "failed to start the server";
     }
-    while (ending == 0 && (running = waitpid(child, NULL, WNOHANG) == 0) && (told || time(NULL) <= begun + wait_s)) {
-        if (!told && answers(address)) {
+    while (ending == 0 && (running = waitpid(child, NULL, WNOHANG) == 0) &&
+           (announced || time(NULL) <= begun + wait_s)) {
+        if (!announced && answers(address)) {
             printf("Revision %lld is at http://%s until Ctrl-C\n", (long long)revision, listen);
             fflush(stdout);
-            told = true;
+            announced = true;
         }
         nap();
     }
@@ -207,7 +208,7 @@ static const char *serve(struct scratch *p, const char *listen, const struct soc
         stop(child);
     }
     return ending != 0 ? NULL
-           : told      ? "the server exited: see its log above"
+           : announced ? "the server exited: see its log above"
            : running   ? "timed out waiting for the server to start: increase --wait"
                        : "the server failed to start: see its log above";
 }

@@ -115,8 +115,8 @@ struct archiver *archiver_new(struct backup_agent *agent);
 uint64_t archiver_turn(struct archiver *archiver);
 bool archiver_watch(
     struct archiver *archiver); /* after a turn of the core; true if it needs a turn earlier than it said */
-void archiver_told(struct archiver *archiver, uint64_t lineage,
-                   uint64_t index); /* by orders_announce on another member */
+void archiver_announced(struct archiver *archiver, uint64_t lineage,
+                        uint64_t index); /* by orders_announce on another member */
 void archiver_stop(struct archiver *archiver);
 bool archiver_flush(struct archiver *archiver);
 void archiver_set_space(struct archiver *archiver, bool has_space);

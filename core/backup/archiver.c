@@ -121,7 +121,7 @@ static void note_restorable(struct archiver *a, uint64_t index)
     backlog_drop(&a->backlog, a->restorable_index);
 }
 
-void archiver_told(struct archiver *a, uint64_t lineage, uint64_t index)
+void archiver_announced(struct archiver *a, uint64_t lineage, uint64_t index)
 {
     uint64_t last_index = raft_of(a).last_index; /* so that a wrong announcement cannot hide later writes */
     if (lineage == core_lineage(a->agent->config.core)->id) {

@@ -112,16 +112,16 @@ static struct backup_report follow_order(struct backup_agent *agent, const struc
     return report_of(agent);
 }
 
-static int serve_order(struct backup_agent *agent, const Kedgepb__BackupOrder *said, struct arena *arena,
+static int serve_order(struct backup_agent *agent, const Kedgepb__BackupOrder *received, struct arena *arena,
                        struct bytes *response)
 {
-    const struct backup_order order = {.kind = said->begin ? BACKUP_BEGIN : BACKUP_ASK,
-                                       .term = said->term,
-                                       .number = said->number,
-                                       .run = said->run,
-                                       .slot_s = said->slot,
-                                       .last_s = said->last};
-    struct backup_report report = follow_order(agent, &order, said->from);
+    const struct backup_order order = {.kind = received->begin ? BACKUP_BEGIN : BACKUP_ASK,
+                                       .term = received->term,
+                                       .number = received->number,
+                                       .run = received->run,
+                                       .slot_s = received->slot,
+                                       .last_s = received->last};
+    struct backup_report report = follow_order(agent, &order, received->from);
     Kedgepb__BackupReport message = KEDGEPB__BACKUP_REPORT__INIT;
     message.able = report.able;
     message.running = report.running;
@@ -136,22 +136,22 @@ static int serve_order(struct backup_agent *agent, const Kedgepb__BackupOrder *s
 int backup_agent_serve(struct backup_agent *agent, bool is_order, struct bytes body, struct arena *arena,
                        struct bytes *response)
 {
-    const Kedgepb__BackupOrder *said =
+    const Kedgepb__BackupOrder *received =
         body.len > BODY_MAX ? NULL : (const void *)pb_unpack(&kedgepb__backup_order__descriptor, body, arena, NULL);
     int status = 200;
-    if (said == NULL) {
+    if (received == NULL) {
         return 400;
     }
-    if (is_order && said->archived_index != 0) {
+    if (is_order && received->archived_index != 0) {
         *response = (struct bytes){0};
         if (agent->archiver != NULL) {
-            archiver_told(agent->archiver, said->archived_lineage, said->archived_index);
+            archiver_announced(agent->archiver, received->archived_lineage, received->archived_index);
         }
     } else if (is_order) {
-        status = serve_order(agent, said, arena, response);
+        status = serve_order(agent, received, arena, response);
     } else {
         Kedgepb__BackupGrant grant = KEDGEPB__BACKUP_GRANT__INIT;
-        grant.run = backup_coordinator_request(&agent->lead, said->from, agent_now_ms(agent), &grant.busy);
+        grant.run = backup_coordinator_request(&agent->lead, received->from, agent_now_ms(agent), &grant.busy);
         *response = pb_pack(&grant.base, arena);
     }
     agent_wake(agent);
@@ -172,15 +172,15 @@ static void order_answered(struct core_peer_call *call)
     struct sent_order *sent = call->owner;
     struct backup_agent *agent = sent->agent;
     struct backup_report report = {0};
-    const Kedgepb__BackupReport *said = response_of(call, &kedgepb__backup_report__descriptor, &sent->arena);
-    if (said != NULL) {
+    const Kedgepb__BackupReport *received = response_of(call, &kedgepb__backup_report__descriptor, &sent->arena);
+    if (received != NULL) {
         report = (struct backup_report){.known = true,
-                                        .able = said->able,
-                                        .running = said->running,
-                                        .running_slot_s = said->running_slot,
-                                        .finished = said->finished,
-                                        .finished_well = said->finished_well,
-                                        .last_s = said->last};
+                                        .able = received->able,
+                                        .running = received->running,
+                                        .running_slot_s = received->running_slot,
+                                        .finished = received->finished,
+                                        .finished_well = received->finished_well,
+                                        .last_s = received->last};
         agent_slot_taken(agent, report.last_s);
     }
     backup_coordinator_on_response(&agent->lead, call->to, sent->term, &report, agent_now_ms(agent));

@@ -13,7 +13,8 @@ static const Kedgepb__Vitals no_vitals = KEDGEPB__VITALS__INIT;
 /* Members can share a client URL by mistake, so the response may come from another member. */
 static const Kedgepb__Vitals *own_vitals(const struct diagnosis_member *member)
 {
-    return member->said != NULL && (member->said->id == 0 || member->said->id == member->id) ? member->said : NULL;
+    return member->vitals != NULL && (member->vitals->id == 0 || member->vitals->id == member->id) ? member->vitals
+                                                                                                   : NULL;
 }
 
 uint64_t diagnosis_leader(const struct diagnosis_member *members, size_t count)
@@ -24,7 +25,7 @@ uint64_t diagnosis_leader(const struct diagnosis_member *members, size_t count)
         const Kedgepb__Vitals *vitals = own_vitals(&members[i]);
         size_t votes = 0;
         for (size_t j = 0; vitals != NULL && vitals->leader != 0 && j < count; j++) {
-            votes += own_vitals(&members[j]) != NULL && members[j].said->leader == vitals->leader;
+            votes += own_vitals(&members[j]) != NULL && members[j].vitals->leader == vitals->leader;
         }
         if (votes > most || (votes > 0 && votes == most && vitals->term > term)) {
             leader = vitals->leader;
@@ -101,7 +102,7 @@ bool voter_has_slow_disk(const struct cluster_view *view, const struct member_vi
 }
 
 /* All members apply the same writes, so a report with the prefix is better than one in which it is hidden. */
-static bool tells_more(const Kedgepb__Flood *a, const Kedgepb__Flood *b)
+static bool is_more_informative(const Kedgepb__Flood *a, const Kedgepb__Flood *b)
 {
     return (a->group.len > 0) != (b->group.len > 0) ? a->group.len > 0 : a->writes_per_s > b->writes_per_s;
 }
@@ -112,7 +113,7 @@ const Kedgepb__Flood *view_busiest(const struct cluster_view *view)
     view_each(member, view)
     {
         const Kedgepb__Flood *flood = member->vitals->flood;
-        if (flood != NULL && flood->writes_per_s > 0 && (busiest == NULL || tells_more(flood, busiest))) {
+        if (flood != NULL && flood->writes_per_s > 0 && (busiest == NULL || is_more_informative(flood, busiest))) {
             busiest = flood;
         }
     }
@@ -174,7 +175,7 @@ struct cluster_view view_of(struct arena *arena, const struct diagnosis_member *
                                 .leader = diagnosis_leader(members, count)};
     for (size_t i = 0; i < count; i++) {
         const struct diagnosis_member *member = &members[i];
-        const Kedgepb__Vitals *vitals = own_vitals(member) == NULL ? &no_vitals : member->said;
+        const Kedgepb__Vitals *vitals = own_vitals(member) == NULL ? &no_vitals : member->vitals;
         bool unnamed = *member->name == '\0';
         view.members[i] = (struct member_view){
             .id = member->id,

@@ -12,9 +12,9 @@ struct diagnosis_member {
     uint64_t id;
     const char *name; /* "" = it has never started */
     bool learner;
-    const Kedgepb__Vitals *said; /* its health stats; NULL: it did not respond */
-    int64_t clock_ahead_ms;      /* how far its clock was ahead of the caller's */
-    const char *refused;         /* the TLS error that kept the caller from asking it; NULL or "" = none */
+    const Kedgepb__Vitals *vitals; /* its health stats; NULL: it did not respond */
+    int64_t clock_ahead_ms;        /* how far its clock was ahead of the caller's */
+    const char *refused;           /* the TLS error that kept the caller from asking it; NULL or "" = none */
 };
 
 struct diagnosis {

@@ -84,7 +84,7 @@ uint64_t gate_next_index(const struct diagnosis_member *members, size_t count)
 {
     uint64_t last = 0;
     for (size_t i = 0; i < count; i++) {
-        const Kedgepb__Vitals *vitals = members[i].said;
+        const Kedgepb__Vitals *vitals = members[i].vitals;
         if (vitals != NULL) {
             last = vitals->committed > last ? vitals->committed : last;
             last = vitals->durable > last ? vitals->durable : last;

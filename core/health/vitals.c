@@ -147,11 +147,11 @@ static void notice_leader(struct vitals *v, const struct raft_status *raft)
         v->leader_since_ms = core_now_ms(v->core);
         notice_restore(v);
     }
-    if (raft->leader == v->told.leader) {
+    if (raft->leader == v->reported.leader) {
         return;
     }
     v->leader_since_ms = core_now_ms(v->core);
-    v->told.leader = raft->leader;
+    v->reported.leader = raft->leader;
     if (raft->leader == RAFT_NONE) {
         vitals_add_event(v, "there is no leader");
     } else {
@@ -167,23 +167,23 @@ static void notice_members(struct vitals *v)
     for (size_t i = 0; i < count; i++) {
         sum += members[i].id * (2 + members[i].learner);
     }
-    if (sum != v->told.members && v->told.members != 0) {
+    if (sum != v->reported.members && v->reported.members != 0) {
         vitals_add_event(v, "membership changed; the member count is now %zu", count);
     }
-    v->told.members = sum;
+    v->reported.members = sum;
 }
 
 static void notice_alarms(struct vitals *v, const struct core_stats *stats)
 {
     struct kv *kv = core_kv(v->core);
-    if (stats->alarm_changes_total != v->told.alarms) {
+    if (stats->alarm_changes_total != v->reported.alarms) {
         bool space = kv_alarm(kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
         bool corrupt = kv_alarm(kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT);
         vitals_add_event(v, "%s%s%s", space ? "the NOSPACE alarm is active" : "", space && corrupt ? ", " : "",
                          corrupt ? "the CORRUPT alarm is active"
                          : space ? ""
                                  : "all alarms are cleared");
-        v->told.alarms = stats->alarm_changes_total;
+        v->reported.alarms = stats->alarm_changes_total;
     }
 }
 
@@ -194,33 +194,33 @@ static void notice_disk(struct vitals *v, const struct raft_status *raft)
     double ms = mean(&before->syncs, &last->syncs);
     double waits_ms = since_ms == 0 ? 0 : (double)(core_now_ms(v->core) - since_ms);
     bool slow = diagnosis_slow_disk(ms, waits_ms);
-    if (slow && !v->told.slow) {
+    if (slow && !v->reported.slow) {
         vitals_add_event(v, "the WAL disk is slow: a sync takes %.0f ms", ms > waits_ms ? ms : waits_ms);
-    } else if (!slow && v->told.slow) {
+    } else if (!slow && v->reported.slow) {
         vitals_add_event(v, "the WAL disk is no longer slow");
     }
-    if (raft->full != v->told.full) {
+    if (raft->full != v->reported.full) {
         vitals_add_event(v, raft->full ? "the disk is full" : "the disk has free space again");
     }
-    v->told.slow = slow;
-    v->told.full = raft->full;
+    v->reported.slow = slow;
+    v->reported.full = raft->full;
 }
 
 static void notice_work(struct vitals *v, const struct core_stats *stats)
 {
     int64_t compacted = kv_compact_revision(core_kv(v->core));
-    if (compacted > v->told.compact_revision && v->count > 0) {
+    if (compacted > v->reported.compact_revision && v->count > 0) {
         vitals_add_event(v, "the history was compacted up to revision %" PRId64, compacted);
     }
-    if (stats->snapshots_installed_total > v->told.snapshots) {
+    if (stats->snapshots_installed_total > v->reported.snapshots) {
         vitals_add_event(v, "installed a snapshot from the leader because this member was far behind");
     }
-    if (stats->defragments_total > v->told.copies) {
+    if (stats->defragments_total > v->reported.copies) {
         vitals_add_event(v, "the database was defragmented");
     }
-    v->told.compact_revision = compacted;
-    v->told.snapshots = stats->snapshots_installed_total;
-    v->told.copies = stats->defragments_total;
+    v->reported.compact_revision = compacted;
+    v->reported.snapshots = stats->snapshots_installed_total;
+    v->reported.copies = stats->defragments_total;
 }
 
 /* --- taking a sample ---------------------------------------------------------------------------------------------- */
@@ -426,7 +426,7 @@ static Kedgepb__HashDifference *hash_difference(const struct vitals *v, struct a
     return out;
 }
 
-Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
+Kedgepb__Vitals *vitals_report(const struct vitals *v, struct arena *arena)
 {
     Kedgepb__Vitals *out = vitals_new(arena, Vitals, vitals);
     const struct raft_status raft = core_raft_status(v->core);
@@ -445,7 +445,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     const struct vitals_second none = {0}, *oldest = v->count == 0 ? &none : sample_before(v, VITALS_SECONDS);
     /* Both times are at least 1, because 0 means unknown. The leader may have changed since the last sample. */
     out->leader_ms =
-        1 + (v->count == 0 || raft.leader != v->told.leader ? 0 : core_now_ms(v->core) - v->leader_since_ms);
+        1 + (v->count == 0 || raft.leader != v->reported.leader ? 0 : core_now_ms(v->core) - v->leader_since_ms);
     out->uptime_ms = 1 + (v->count == 0 ? 0 : core_now_ms(v->core) - v->started_ms);
     out->leader_changes = (uint32_t)(last.leader_changes - oldest->leader_changes);
     out->leader_transfers = (uint32_t)(last.leader_transfers - oldest->leader_transfers);
@@ -491,37 +491,37 @@ static char *without_details(char *error)
     return *error == '\0' ? error : (char *)(uintptr_t) "see the member's log";
 }
 
-static void hide_clients(Kedgepb__Vitals *copy, const Kedgepb__Vitals *said, struct arena *arena)
+static void hide_clients(Kedgepb__Vitals *copy, const Kedgepb__Vitals *report, struct arena *arena)
 {
     char *none = (char *)(uintptr_t)protobuf_c_empty_string;
-    copy->refused_clients = arena_alloc(arena, (said->n_refused_clients + 1) * sizeof(Kedgepb__RefusedClient *));
-    for (size_t i = 0; i < said->n_refused_clients; i++) {
+    copy->refused_clients = arena_alloc(arena, (report->n_refused_clients + 1) * sizeof(Kedgepb__RefusedClient *));
+    for (size_t i = 0; i < report->n_refused_clients; i++) {
         Kedgepb__RefusedClient *client = copy->refused_clients[i] = arena_alloc(arena, sizeof *client);
-        *client = *said->refused_clients[i];
+        *client = *report->refused_clients[i];
         client->host = none;
         client->error = without_details(client->error); /* it can quote the client's certificate */
     }
-    copy->old_ca_users = arena_alloc(arena, (said->n_old_ca_users + 1) * sizeof(Kedgepb__OldCaUser *));
-    for (size_t i = 0; i < said->n_old_ca_users; i++) {
+    copy->old_ca_users = arena_alloc(arena, (report->n_old_ca_users + 1) * sizeof(Kedgepb__OldCaUser *));
+    for (size_t i = 0; i < report->n_old_ca_users; i++) {
         Kedgepb__OldCaUser *user = copy->old_ca_users[i] = arena_alloc(arena, sizeof *user);
-        *user = *said->old_ca_users[i];
+        *user = *report->old_ca_users[i];
         user->host = user->common_name = none;
     }
 }
 
-Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *said, struct arena *arena)
+Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *report, struct arena *arena)
 {
     Kedgepb__Vitals *copy = arena_alloc(arena, sizeof *copy);
-    *copy = *said;
-    hide_clients(copy, said, arena);
-    if (said->flood != NULL) {
+    *copy = *report;
+    hide_clients(copy, report, arena);
+    if (report->flood != NULL) {
         copy->flood = arena_alloc(arena, sizeof *copy->flood);
-        *copy->flood = *said->flood;
+        *copy->flood = *report->flood;
         copy->flood->group = copy->flood->heaviest_group = (ProtobufCBinaryData){0};
     }
-    if (said->backups != NULL) {
+    if (report->backups != NULL) {
         Kedgepb__Backups *backups = copy->backups = arena_alloc(arena, sizeof *backups);
-        *backups = *said->backups;
+        *backups = *report->backups;
         backups->destination = (char *)(uintptr_t)protobuf_c_empty_string;
         backups->error = without_details(backups->error);
         backups->archive_error = without_details(backups->archive_error);

@@ -72,7 +72,7 @@ struct vitals {
         uint64_t leader, members, alarms, snapshots, copies;
         int64_t compact_revision;
         bool slow, full;
-    } told; /* the state that the last events reported */
+    } reported; /* the state that the last events reported */
 };
 
 /* Takes a sample. Call it once a second, after a turn of the core. */
@@ -86,10 +86,10 @@ void vitals_peer_restored(struct vitals *vitals, uint64_t from, uint64_t address
 void vitals_add_event(struct vitals *vitals, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Reports the health stats. Strings and lists are in the arena, or in the core and valid until its next turn. */
-Kedgepb__Vitals *vitals_tell(const struct vitals *vitals, struct arena *arena);
+Kedgepb__Vitals *vitals_report(const struct vitals *vitals, struct arena *arena);
 /* Only the field `flood` of those. */
 Kedgepb__Flood *vitals_flood(const struct vitals *vitals, struct arena *arena);
 /* A shallow copy that names no key and no client, and reveals nothing about the backup destination. */
-Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *said, struct arena *arena);
+Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *report, struct arena *arena);
 
 #endif

@@ -13,7 +13,7 @@ static void wait_for_last_entry(struct core *core)
     struct checkpoints *checkpoints = &core->checkpoints;
     uint64_t index = raft_status(core->raft).last_index;
     core->wal_repair.index = index;
-    if (core->config.checkpoints_told && checkpoints->wanted_index < index) {
+    if (core->config.explicit_checkpoints && checkpoints->wanted_index < index) {
         checkpoints->wanted_index = index;
     }
 }

@@ -135,7 +135,7 @@ static int create_joiner(struct start *start)
 static int adopt_history(struct start *start)
 {
     const struct wal_config *wal = &start->settings.wal;
-    const int error = history_file_write(wal->fs, wal->dir, start->facts.takeover.restore->said->id);
+    const int error = history_file_write(wal->fs, wal->dir, start->facts.takeover.restore->description->id);
     return error != 0 ? error : start_clear_marks(start, REPAIR_MARK_RECONSIDER);
 }
 

@@ -265,10 +265,11 @@ static struct survey view_of(const struct combining *c, uint64_t history)
     bool restored = false;
     view.corrupt = true;
     for (const struct survey_reply *reply = c->replies; reply < c->replies + c->count; reply++) {
-        const Kedgepb__History *said = reply->party.said;
-        restored |= said != NULL && said->id == history && said->standing != NULL && said->standing->source != 0;
+        const Kedgepb__History *description = reply->party.description;
+        restored |= description != NULL && description->id == history && description->standing != NULL &&
+                    description->standing->source != 0;
         view.corrupt &= reply->failure != NULL || reply->status.history != history ||
-                        (said != NULL && said->standing != NULL && said->standing->corrupt);
+                        (description != NULL && description->standing != NULL && description->standing->corrupt);
         view.removed |= is_of(reply, history) && reply->status.removed;
         view.replaces_voter |= is_of(reply, history) && reply->status.replaces_voter;
     }

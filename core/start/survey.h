@@ -20,7 +20,7 @@ struct survey_reply {
     const char *status_failure; /* why the status request failed, or NULL */
     bool has_status;            /* false for etcd, and for a kedge release without repairs */
     struct core_repair_status status;
-    struct takeover_party party; /* the description that came with the status; `said` may be NULL */
+    struct takeover_party party; /* the description that came with the status; `description` may be NULL */
 };
 
 /* The identity of the starting member, as far as its files show it. 0 = unknown. */

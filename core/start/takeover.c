@@ -206,18 +206,19 @@ static struct takeover_party describe_self(struct start *start)
 static struct takeover_party party_of(struct start *start, const struct survey_reply *reply)
 {
     const struct survey *survey = &start->facts.survey;
-    if (reply->party.said != NULL && reply->party.said->standing != NULL) {
+    if (reply->party.description != NULL && reply->party.description->standing != NULL) {
         return reply->party;
     }
-    Kedgepb__History *said = takeover_describe_members(reply->members, reply->member_count, false, &start->arena);
-    said->id = reply->status.history;
-    said->name = arena_printf(&start->arena, "%s", reply->url);
-    said->standing->address = takeover_address(&reply->url, 1);
-    said->standing->cluster_id = reply->cluster_id;
-    said->standing->has_quorum = reply->has_status
-                                     ? reply->status.leader != 0
-                                     : reply->status_failure == NULL && survey->quorum && survey->history == 0;
-    return (struct takeover_party){.said = said};
+    Kedgepb__History *description =
+        takeover_describe_members(reply->members, reply->member_count, false, &start->arena);
+    description->id = reply->status.history;
+    description->name = arena_printf(&start->arena, "%s", reply->url);
+    description->standing->address = takeover_address(&reply->url, 1);
+    description->standing->cluster_id = reply->cluster_id;
+    description->standing->has_quorum = reply->has_status
+                                            ? reply->status.leader != 0
+                                            : reply->status_failure == NULL && survey->quorum && survey->history == 0;
+    return (struct takeover_party){.description = description};
 }
 
 static unsigned marks_for(const struct start *start, const struct takeover_party *own,
@@ -227,17 +228,18 @@ static unsigned marks_for(const struct start *start, const struct takeover_party
         return 0;
     }
     /* The only voter has every entry of its history, unless it is an old copy. */
-    if (own->said->id != 0 && own->said->id == peer->said->id) {
+    if (own->description->id != 0 && own->description->id == peer->description->id) {
         return reply->status.applied > start->contents.last_index ? REPAIR_MARK_LOST : 0;
     }
-    return peer->said->standing->has_quorum && takeover_place(peer->said, own->said) != KEDGEPB__STANDING__PLACE__ADDED
+    return peer->description->standing->has_quorum &&
+                   takeover_place(peer->description, own->description) != KEDGEPB__STANDING__PLACE__ADDED
                ? REPAIR_MARK_WARNED
                : 0;
 }
 
 static bool is_same_restore(uint64_t history, const struct takeover_party *restore)
 {
-    return ((history ^ restore->said->id) & RESTORE_BITS) == 0;
+    return ((history ^ restore->description->id) & RESTORE_BITS) == 0;
 }
 
 bool start_has_joined_restore(const struct start_facts *facts)
@@ -266,7 +268,7 @@ const struct survey_reply *start_judge_takeover(struct start *start, const struc
         }
     }
     facts->takeover = takeover_decide(&known);
-    facts->pending = known.own.said->standing->pending;
+    facts->pending = known.own.description->standing->pending;
     if (facts->takeover.outcome == TAKEOVER_OVERTAKEN && !CANARY(OVERTAKEN_FORGOTTEN)) {
         start->survey_marks |= REPAIR_MARK_OVERTAKEN;
     }
@@ -276,8 +278,8 @@ const struct survey_reply *start_judge_takeover(struct start *start, const struc
     /* A member that has joined has no data from before the command, and a pending restore has counted on no member. */
     facts->place_is_free = (!facts->files.empty && !facts->pending) || start_has_joined_restore(facts);
     for (size_t i = 0; i < known.peer_count; i++) {
-        facts->place_is_free |=
-            peers[i].said->id == facts->takeover.restore->said->id && peers[i].said->standing->pending;
+        facts->place_is_free |= peers[i].description->id == facts->takeover.restore->description->id &&
+                                peers[i].description->standing->pending;
     }
     /* Only an old copy can still be pending if this host has belonged to its history. */
     facts->place_is_free &= !is_same_restore(facts->files.replaced, facts->takeover.restore);
@@ -307,8 +309,8 @@ int start_enter_takeover(struct start *start)
     if (restore != NULL) {
         record = (struct takeover_file){start->facts.joiner_id,
                                         takeover_command_ms(restore),
-                                        restore->said->standing->source,
-                                        restore->said->n_members,
+                                        restore->description->standing->source,
+                                        restore->description->n_members,
                                         replaced,
                                         current_boot(start)};
     }
@@ -316,5 +318,5 @@ int start_enter_takeover(struct start *start)
     if (error == 0 && restore != NULL) {
         error = wal_make_directory(wal);
     }
-    return error != 0 ? error : history_file_write(wal->fs, wal->dir, restore != NULL ? restore->said->id : 0);
+    return error != 0 ? error : history_file_write(wal->fs, wal->dir, restore != NULL ? restore->description->id : 0);
 }

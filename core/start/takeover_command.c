@@ -61,8 +61,9 @@ static void choose_members(struct takeover_site *site, struct arena *arena)
 /* A learner never campaigns, so it keeps naming a leader that is long gone. */
 static bool has_leader(const struct survey_reply *reply)
 {
-    const Kedgepb__History *said = reply->party.said;
-    return said != NULL && said->standing != NULL ? said->standing->has_quorum : reply->status.leader != 0;
+    const Kedgepb__History *description = reply->party.description;
+    return description != NULL && description->standing != NULL ? description->standing->has_quorum
+                                                                : reply->status.leader != 0;
 }
 
 void takeover_site_combine(struct takeover_site *site, struct arena *arena)

@@ -35,10 +35,10 @@ static size_t hello_produce(struct connection *connection, uint8_t *out, size_t 
 {
     struct client_link *link = connection->state;
     (void)cap;
-    if (link->said_hello) {
+    if (link->sent_hello) {
         return 0;
     }
-    link->said_hello = true;
+    link->sent_hello = true;
     return put_hello(out);
 }
 
@@ -62,7 +62,7 @@ static void hello_dialed(struct dial *dial, int fd, const char *failure)
         link->probed(link);
         return;
     }
-    link->said_hello = false;
+    link->sent_hello = false;
     link->connection = connection_new(link->client->loop, fd, &protocol, link);
     connection_flush(link->connection);
     loop_timer_set(link->client->loop, &link->timer, clock_monotonic_ns() / 1000000 + ASK_MS);

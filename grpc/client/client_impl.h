@@ -52,7 +52,7 @@ struct client_link {
     bool ping_sent, draining;
     bool settled; /* the server's SETTINGS arrived */
     bool silent;  /* the server's SETTINGS or a ping ack timed out */
-    bool asked_tls, said_hello, tls;
+    bool asked_tls, sent_hello, tls;
     void (*probed)(struct client_link *link);
     uint8_t first[64]; /* the first bytes from the server */
     size_t first_len;
@@ -108,7 +108,7 @@ struct client_call {
     struct outgoing out;
     struct frame_reader reader;
     struct buffer backlog;
-    bool half_close, deferred, held, was_full, ended, in_callback, headers_told;
+    bool half_close, deferred, held, was_full, ended, in_callback, headers_delivered;
     bool has_status;
     /* A copy of the sent messages for a possible retry, kept until the first response arrives. */
     struct buffer sent;

@@ -44,7 +44,7 @@ static void rewind_call(struct client_call *call)
     call->id = 0;
     call->text = bytes_of(NULL, 0);
     call->http_status = 0;
-    call->has_status = call->headers_told = call->deferred = false;
+    call->has_status = call->headers_delivered = call->deferred = false;
     outgoing_clear(&call->out);
     outgoing_copy(&call->out, buffer_bytes(&call->sent));
 }

@@ -166,12 +166,12 @@ static void end_unheard(nghttp2_session *session, const nghttp2_frame *frame)
     }
 }
 
-static void tell_headers(struct client_call *call, const nghttp2_frame *frame)
+static void deliver_headers(struct client_call *call, const nghttp2_frame *frame)
 {
-    if (call == NULL || call->headers_told) {
+    if (call == NULL || call->headers_delivered) {
         return;
     }
-    call->headers_told = true;
+    call->headers_delivered = true;
     if (call->handler->on_headers != NULL && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {
         call->in_callback = true;
         call->handler->on_headers(call);
@@ -187,7 +187,7 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
     } else if (frame->hd.type == NGHTTP2_GOAWAY) {
         client_link_on_goaway(link, &frame->goaway);
     } else if (frame->hd.type == NGHTTP2_HEADERS) {
-        tell_headers(call_of(session, frame->hd.stream_id), frame);
+        deliver_headers(call_of(session, frame->hd.stream_id), frame);
     }
     end_unheard(session, frame);
     return 0;

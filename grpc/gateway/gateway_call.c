@@ -382,7 +382,7 @@ static void aborted(struct http1_request *request)
 }
 
 /* Handles data received on a WebSocket. */
-static void said(struct http1_request *request, struct bytes data)
+static void on_websocket_data(struct http1_request *request, struct bytes data)
 {
     struct gateway_call *gateway = request->state;
     if (!gateway_requests_feed(&gateway->requests, data)) {
@@ -509,7 +509,7 @@ void gateway_call_start_stream(struct gateway *gateway, struct http1_request *re
     }
     owner->freed = NULL;
     if (http1_upgraded(request)) {
-        request->on_body = said;
+        request->on_body = on_websocket_data;
     }
     gateway_requests_begin(&owner->requests);
 }

@@ -46,7 +46,7 @@ static void ask(struct health *health, bool linearizable)
 }
 
 /* Limits the log to one failure in 5 s, a typical probe interval, because any client can request checks at any rate. */
-static bool is_told(const struct http1_request *request)
+static bool should_log(const struct http1_request *request)
 {
     static uint64_t quiet_until_ms;
     uint64_t now = loop_now_ms(request->loop);
@@ -105,7 +105,7 @@ static void unhealthy(struct http1_request *request, const char *reason)
 {
     counts.failures++;
     const char *output = arena_printf(&request->arena, "{\"health\":\"false\",\"reason\":\"%s\"}", reason);
-    if (is_told(request)) {
+    if (should_log(request)) {
         log_warn("/health error", log_str("output", output), log_int("status-code", 503));
     }
     http1_error(request, 503, output);
@@ -205,7 +205,7 @@ static void checks_answer(struct health *health, int read_error)
     struct http1_request *request = health->request;
     if (failed) {
         const char *reason = arena_printf(&request->arena, "%.*s", (int)lines.len, (const char *)lines.data);
-        if (is_told(request)) {
+        if (should_log(request)) {
             log_error("Health check error", log_bytes("path", request->path), log_str("reason", reason),
                       log_int("status-code", 503));
         }

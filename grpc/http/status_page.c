@@ -43,7 +43,7 @@ static void shorten(ProtobufCBinaryData *key)
     key->len = key->len < MOST_KEY_BYTES ? key->len : MOST_KEY_BYTES;
 }
 
-static void tell_clients(struct status_page *page)
+static void add_clients(struct status_page *page)
 {
     Kedgepb__Overview *overview = page->overview;
     Kedgepb__ActivityResponse activity = KEDGEPB__ACTIVITY_RESPONSE__INIT;
@@ -64,7 +64,7 @@ static void tell_clients(struct status_page *page)
     }
 }
 
-static void tell_stages(struct status_page *page)
+static void add_stages(struct status_page *page)
 {
     Kedgepb__Overview *overview = page->overview;
     const struct stages *stages = &page->services->stages;
@@ -174,11 +174,11 @@ static void heard(struct core_peer_call *call)
     call->path = NULL; /* marks the call as finished */
     if (call->error == 0 && call->status == 200) {
         struct bytes copy = arena_copy(&page->arena, call->response);
-        Kedgepb__Vitals *said = (Kedgepb__Vitals *)pb_unpack(&kedgepb__vitals__descriptor, copy, &page->arena, NULL);
+        Kedgepb__Vitals *vitals = (Kedgepb__Vitals *)pb_unpack(&kedgepb__vitals__descriptor, copy, &page->arena, NULL);
         uint64_t took_ms = loop_now_ms(page->services->loop) - peer->asked_ms;
-        peer->member->said = said;
+        peer->member->said = vitals;
         peer->member->clock_ahead_ms =
-            said == NULL ? 0 : said->wall_ms - core_wall_ms(page->core) + (int64_t)(took_ms / 2);
+            vitals == NULL ? 0 : vitals->wall_ms - core_wall_ms(page->core) + (int64_t)(took_ms / 2);
     } else if (call->error == 0 && call->status != 403 && call->status != 412) {
         /* The member is up but has no stats, for example because it runs etcd. 403 and 412 count as no response. */
         peer->member->said = vitals_new(&page->arena, Vitals, vitals);
@@ -233,8 +233,8 @@ static void ask_self(struct status_page *page)
     for (size_t i = 0; i < page->overview->n_members; i++) {
         Kedgepb__MemberOverview *m = page->overview->members[i];
         if (m->id == core_member_id(page->core)) {
-            struct bytes said = pb_pack(&vitals_tell(&page->vitals, &page->arena)->base, &page->arena);
-            m->said = (Kedgepb__Vitals *)pb_unpack(&kedgepb__vitals__descriptor, said, &page->arena, NULL);
+            struct bytes packed = pb_pack(&vitals_report(&page->vitals, &page->arena)->base, &page->arena);
+            m->said = (Kedgepb__Vitals *)pb_unpack(&kedgepb__vitals__descriptor, packed, &page->arena, NULL);
             page->overview->asked = m->name;
         }
     }
@@ -261,14 +261,14 @@ static void gather(struct status_page *page)
     page->overview = vitals_new(&page->arena, Overview, overview);
     ask_members(page);
     ask_self(page);
-    tell_stages(page);
+    add_stages(page);
 }
 
 /* Only for a viewer who may see them, because this walks the index. */
 static void gather_names(struct status_page *page)
 {
     page->has_names = true;
-    tell_clients(page);
+    add_clients(page);
     page->usage =
         (struct usage){.services = page->services, .arena = &page->arena, .prefix = bytes_str(""), .done = used};
     page->using = true;
@@ -319,9 +319,9 @@ void status_page(struct status_page *page, struct http1_request *request, bool s
 
 void status_peer_endpoint(struct status_page *page, struct http1_request *request, bool sees_names)
 {
-    const Kedgepb__Vitals *said = vitals_tell(&page->vitals, &request->arena);
-    said = sees_names ? said : vitals_without_names(said, &request->arena);
-    http1_respond(request, 200, "application/protobuf", pb_pack(&said->base, &request->arena));
+    const Kedgepb__Vitals *vitals = vitals_report(&page->vitals, &request->arena);
+    vitals = sees_names ? vitals : vitals_without_names(vitals, &request->arena);
+    http1_respond(request, 200, "application/protobuf", pb_pack(&vitals->base, &request->arena));
 }
 
 /* --- each second -------------------------------------------------------------------------------------------------- */

@@ -50,7 +50,7 @@ void service_wipe(char *secret)
 }
 
 /* Logs at most one failure per second, so that password guessing cannot fill the disk. */
-static void tell_failure(struct authenticate_call *a, int error)
+static void log_failure(struct authenticate_call *a, int error)
 {
     struct services *services = a->services;
     uint64_t now_ms = loop_now_ms(services->loop);
@@ -69,7 +69,7 @@ static void tell_failure(struct authenticate_call *a, int error)
 
 static void fail(struct authenticate_call *a, int error)
 {
-    tell_failure(a, error);
+    log_failure(a, error);
     service_wipe(a->password);
     call_fail(a->call, error);
 }

@@ -165,7 +165,7 @@ static void leader(void *service, struct call *call, const ProtobufCMessage *mes
 
 static void find_leader(struct lock_queue *c);
 
-static void tell(struct lock_queue *c, const Etcdserverpb__ResponseHeader *header, const Mvccpb__KeyValue *kv)
+static void send_leader(struct lock_queue *c, const Etcdserverpb__ResponseHeader *header, const Mvccpb__KeyValue *kv)
 {
     V3electionpb__LeaderResponse answer = V3ELECTIONPB__LEADER_RESPONSE__INIT;
     answer.header = (Etcdserverpb__ResponseHeader *)(uintptr_t)header;
@@ -195,7 +195,7 @@ static void followed(struct local_watch *watch, const Etcdserverpb__WatchRespons
             find_leader(c);
             return;
         }
-        tell(c, response->header, event->kv);
+        send_leader(c, response->header, event->kv);
     }
 }
 
@@ -217,7 +217,7 @@ static void appeared(struct local_watch *watch, const Etcdserverpb__WatchRespons
             Etcdserverpb__ResponseHeader header = *response->header;
             header.revision = kv->mod_revision;
             local_watch_close(watch);
-            tell(c, &header, kv);
+            send_leader(c, &header, kv);
             follow(c, kv->key, header.revision + 1);
             return;
         }
@@ -235,7 +235,7 @@ static void found(struct lock_queue *c, const ProtobufCMessage *response)
     const Mvccpb__KeyValue *kv = lock_queue_found(response, 0);
     const Etcdserverpb__ResponseHeader *header = lock_queue_header(response);
     if (kv != NULL) {
-        tell(c, header, kv);
+        send_leader(c, header, kv);
         follow(c, kv->key, header->revision + 1);
         return;
     }

@@ -48,7 +48,7 @@ struct health_watch {
     const char *name;
 };
 
-static void tell(const struct services *services, const struct health_watch *watch)
+static void send_status(const struct services *services, const struct health_watch *watch)
 {
     Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
     response.status = state_of(services, watch->name);
@@ -71,7 +71,7 @@ static void watch(void *service, struct call *call, const ProtobufCMessage *mess
     call->state = watch;
     call->handler = &handler;
     list_push_back(&services->health, &watch->node);
-    tell(services, watch);
+    send_status(services, watch);
 }
 
 /* Needs no backpressure: changes are seconds apart, and a client that does not read fails its keepalive ping. */
@@ -86,7 +86,7 @@ void service_health_run(struct services *services)
     {
         const struct health_watch *watch = container_of(node, struct health_watch, node);
         if (watch->name[0] == '\0') {
-            tell(services, watch);
+            send_status(services, watch);
         }
     }
 }

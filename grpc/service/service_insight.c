@@ -64,10 +64,10 @@ static void activity(void *service, struct call *call, const ProtobufCMessage *r
     response.header = &header;
     activity_report(services, &call->arena, ACTIVITY_ROWS, &response);
     if (services->vitals != NULL) {
-        const Kedgepb__Vitals *said = vitals_tell(services->vitals, &call->arena);
-        response.member = said->name;
-        response.events = said->events;
-        response.n_events = said->n_events;
+        const Kedgepb__Vitals *report = vitals_report(services->vitals, &call->arena);
+        response.member = report->name;
+        response.events = report->events;
+        response.n_events = report->n_events;
     }
     call_reply(call, &response.base);
 }
@@ -80,8 +80,8 @@ static void vitals(void *service, struct call *call, const ProtobufCMessage *req
         call_fail_text(call, GRPC_UNIMPLEMENTED, "this server does not collect health statistics");
         return;
     }
-    Kedgepb__Vitals *said = vitals_tell(services->vitals, &call->arena);
-    call_reply(call, &(access_sees_names(services, call) ? said : vitals_without_names(said, &call->arena))->base);
+    Kedgepb__Vitals *report = vitals_report(services->vitals, &call->arena);
+    call_reply(call, &(access_sees_names(services, call) ? report : vitals_without_names(report, &call->arena))->base);
 }
 
 static void scrub(void *service, struct call *call, const ProtobufCMessage *request)

@@ -118,7 +118,7 @@ static void answer_time_to_live(struct lease_permit *permit, int error)
     call_reply(ttl->call, &response.base);
 }
 
-static void time_to_live_told(struct core_lease_call *lease, int error)
+static void time_to_live_done(struct core_lease_call *lease, int error)
 {
     struct ttl_call *ttl = lease->owner;
     ttl->known = error == 0;
@@ -148,7 +148,7 @@ static void time_to_live(void *service, struct call *call, const ProtobufCMessag
     *ttl = (struct ttl_call){.call = call,
                              .services = services,
                              .permit = {.done = answer_time_to_live},
-                             .lease = {.done = time_to_live_told,
+                             .lease = {.done = time_to_live_done,
                                        .owner = ttl,
                                        .id = request->id,
                                        .with_keys = request->keys,

@@ -40,7 +40,7 @@ struct diagnosis_member *overview_members(struct arena *arena, const Kedgepb__Ov
         members[i] = (struct diagnosis_member){.id = m->id,
                                                .name = m->name,
                                                .learner = m->learner,
-                                               .said = m->said,
+                                               .vitals = m->said,
                                                .clock_ahead_ms = m->clock_ahead_ms,
                                                .refused = m->error};
     }
@@ -213,10 +213,10 @@ const char *overview_role(const Kedgepb__MemberOverview *m, uint64_t leader)
                                   : "follower";
 }
 
-static const char *size_of_quota(struct paper *p, const Kedgepb__Vitals *said)
+static const char *size_of_quota(struct paper *p, const Kedgepb__Vitals *vitals)
 {
-    const char *size = human_bytes(&p->arena, said->size);
-    return said->quota == 0 ? size : arena_printf(&p->arena, "%s of %s", size, human_bytes(&p->arena, said->quota));
+    const char *size = human_bytes(&p->arena, vitals->size);
+    return vitals->quota == 0 ? size : arena_printf(&p->arena, "%s of %s", size, human_bytes(&p->arena, vitals->quota));
 }
 
 const char *overview_program(struct arena *arena, const Kedgepb__MemberOverview *m)
@@ -233,14 +233,14 @@ static const char *name_of(const Kedgepb__MemberOverview *m)
     return *m->name == '\0' ? "(never started)" : m->name;
 }
 
-static const char *lag_of(struct paper *p, const Kedgepb__Overview *o, const Kedgepb__Vitals *said)
+static const char *lag_of(struct paper *p, const Kedgepb__Overview *o, const Kedgepb__Vitals *vitals)
 {
-    uint64_t newest = said->applied;
+    uint64_t newest = vitals->applied;
     for (size_t i = 0; i < o->n_members; i++) {
         const Kedgepb__Vitals *other = o->members[i]->said;
         newest = other != NULL && other->applied > newest ? other->applied : newest;
     }
-    return arena_printf(&p->arena, "%" PRIu64, newest - said->applied);
+    return arena_printf(&p->arena, "%" PRIu64, newest - vitals->applied);
 }
 
 /* A row that has the member's name, role and, in the last column, its state. */
@@ -263,17 +263,17 @@ static void print_members(struct paper *p, const Kedgepb__Overview *o)
         "store", "version", "program",        "state"};
     begin_table(p, headings, 11);
     for (size_t i = 0; i < o->n_members; i++) {
-        const Kedgepb__Vitals *said = o->members[i]->said;
+        const Kedgepb__Vitals *vitals = o->members[i]->said;
         const char **cells = member_row(p, o, o->members[i]);
         cells[9] = overview_program(&p->arena, o->members[i]);
-        if (said != NULL && said->id != 0) {
-            cells[2] = said->leader_ms == 0 ? "" : human_ms(&p->arena, said->leader_ms);
-            cells[3] = lag_of(p, o, said);
-            cells[4] = pace(p, said->syncs);
-            cells[5] = pace(p, said->writes);
-            cells[6] = said->writes == NULL ? "" : number(p, said->writes->per_s);
-            cells[7] = size_of_quota(p, said);
-            cells[8] = said->version;
+        if (vitals != NULL && vitals->id != 0) {
+            cells[2] = vitals->leader_ms == 0 ? "" : human_ms(&p->arena, vitals->leader_ms);
+            cells[3] = lag_of(p, o, vitals);
+            cells[4] = pace(p, vitals->syncs);
+            cells[5] = pace(p, vitals->writes);
+            cells[6] = vitals->writes == NULL ? "" : number(p, vitals->writes->per_s);
+            cells[7] = size_of_quota(p, vitals);
+            cells[8] = vitals->version;
         }
     }
     end_table(p, "Members");
@@ -284,14 +284,14 @@ static void print_members_briefly(struct paper *p, const Kedgepb__Overview *o)
     static const char *const headings[] = {"name", "role", "lag", "sync ms", "store", "program", "state"};
     begin_table(p, headings, 7);
     for (size_t i = 0; i < o->n_members; i++) {
-        const Kedgepb__Vitals *said = o->members[i]->said;
+        const Kedgepb__Vitals *vitals = o->members[i]->said;
         const char **cells = member_row(p, o, o->members[i]);
         const char *program = overview_program(&p->arena, o->members[i]), *commit = strstr(program, " (");
         cells[5] = commit == NULL ? program : arena_printf(&p->arena, "%.*s", (int)(commit - program), program);
-        if (said != NULL && said->id != 0) {
-            cells[2] = lag_of(p, o, said);
-            cells[3] = said->syncs == NULL ? "" : number(p, pace_ms(said->syncs));
-            cells[4] = human_bytes(&p->arena, said->size);
+        if (vitals != NULL && vitals->id != 0) {
+            cells[2] = lag_of(p, o, vitals);
+            cells[3] = vitals->syncs == NULL ? "" : number(p, pace_ms(vitals->syncs));
+            cells[4] = human_bytes(&p->arena, vitals->size);
         }
     }
     end_table(p, "Members");
@@ -334,11 +334,11 @@ static void print_certificates(struct paper *p, const Kedgepb__Overview *o)
     static const char *const headings[] = {"member", "expires", "use", "subject"};
     begin_table(p, headings, 4);
     for (size_t i = 0; i < o->n_members; i++) {
-        const Kedgepb__Vitals *said = o->members[i]->said;
+        const Kedgepb__Vitals *vitals = o->members[i]->said;
         const Kedgepb__Certificate *first = NULL;
-        for (size_t c = 0; said != NULL && c < said->n_certificates; c++) {
-            first =
-                first == NULL || said->certificates[c]->not_after < first->not_after ? said->certificates[c] : first;
+        for (size_t c = 0; vitals != NULL && c < vitals->n_certificates; c++) {
+            first = first == NULL || vitals->certificates[c]->not_after < first->not_after ? vitals->certificates[c]
+                                                                                           : first;
         }
         if (first != NULL) {
             const char **cells = row(p);
@@ -360,9 +360,9 @@ static void print_old_ca_users(struct paper *p, const Kedgepb__Overview *o)
     static const char *const headings[] = {"member", "used by", "connections", "last seen", "CA"};
     begin_table(p, headings, 5);
     for (size_t i = 0; i < o->n_members; i++) {
-        const Kedgepb__Vitals *said = o->members[i]->said;
-        for (size_t u = 0; said != NULL && u < said->n_old_ca_users; u++) {
-            const Kedgepb__OldCaUser *user = said->old_ca_users[u];
+        const Kedgepb__Vitals *vitals = o->members[i]->said;
+        for (size_t u = 0; vitals != NULL && u < vitals->n_old_ca_users; u++) {
+            const Kedgepb__OldCaUser *user = vitals->old_ca_users[u];
             const char **cells = row(p);
             cells[0] = name_of(o->members[i]);
             cells[1] = user->member ? "the member itself"
@@ -389,18 +389,18 @@ static void print_note(struct paper *p, size_t *count, const char *member, const
     put(p, "\n");
 }
 
-static void print_integrity(struct paper *p, size_t *count, const char *member, const Kedgepb__Vitals *said)
+static void print_integrity(struct paper *p, size_t *count, const char *member, const Kedgepb__Vitals *vitals)
 {
     struct arena *a = &p->arena;
-    const Kedgepb__Scrub *scrub = said->integrity->scrub;
-    const Kedgepb__Repair *repair = said->integrity->repair;
-    if (*said->integrity->corruption != '\0') {
-        print_note(p, count, member, arena_printf(a, "corrupt and not repaired: %s", said->integrity->corruption));
+    const Kedgepb__Scrub *scrub = vitals->integrity->scrub;
+    const Kedgepb__Repair *repair = vitals->integrity->repair;
+    if (*vitals->integrity->corruption != '\0') {
+        print_note(p, count, member, arena_printf(a, "corrupt and not repaired: %s", vitals->integrity->corruption));
     }
-    if (*said->integrity->action != '\0') {
-        print_note(p, count, member, said->integrity->action);
+    if (*vitals->integrity->action != '\0') {
+        print_note(p, count, member, vitals->integrity->action);
     } else if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__CORRUPT &&
-               *said->integrity->corruption != '\0') {
+               *vitals->integrity->corruption != '\0') {
         print_note(p, count, member, scrub->action);
     } else if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__FAILED) {
         print_note(p, count, member, arena_printf(a, "the last scrub could not finish: %s", scrub->reason));
@@ -409,11 +409,11 @@ static void print_integrity(struct paper *p, size_t *count, const char *member, 
                    arena_printf(a, "scrub in progress, %s of %s", human_bytes(a, scrub->checked_bytes),
                                 human_bytes(a, scrub->total_bytes)));
     }
-    if (repair != NULL && repair->time > said->wall_ms / 1000 - REPAIR_SHOWN_S) {
+    if (repair != NULL && repair->time > vitals->wall_ms / 1000 - REPAIR_SHOWN_S) {
         print_note(p, count, member,
                    arena_printf(a, "%s repair %s at %s; cause: %s", repair->kind, repair->state,
                                 human_time(a, repair->time), repair->cause));
-        if (*repair->directory != '\0' && said->integrity->damaged_bytes > 0) {
+        if (*repair->directory != '\0' && vitals->integrity->damaged_bytes > 0) {
             print_note(p, count, member, arena_printf(a, "the damaged files are in %s", repair->directory));
         }
     }
@@ -423,9 +423,9 @@ static void print_repairs(struct paper *p, const Kedgepb__Overview *o)
 {
     size_t count = 0;
     for (size_t i = 0; i < o->n_members; i++) {
-        const Kedgepb__Vitals *said = o->members[i]->said;
-        if (said != NULL && said->integrity != NULL) {
-            print_integrity(p, &count, o->members[i]->name, said);
+        const Kedgepb__Vitals *vitals = o->members[i]->said;
+        if (vitals != NULL && vitals->integrity != NULL) {
+            print_integrity(p, &count, o->members[i]->name, vitals);
         }
     }
 }
@@ -494,9 +494,10 @@ static const Kedgepb__Event *newest_event(const Kedgepb__Overview *o, size_t *at
     const Kedgepb__Event *newest = NULL;
     size_t of = 0;
     for (size_t i = 0; i < o->n_members; i++) {
-        const Kedgepb__Vitals *said = o->members[i]->said;
-        if (said != NULL && at[i] < said->n_events && (newest == NULL || said->events[at[i]]->time > newest->time)) {
-            newest = said->events[at[i]];
+        const Kedgepb__Vitals *vitals = o->members[i]->said;
+        if (vitals != NULL && at[i] < vitals->n_events &&
+            (newest == NULL || vitals->events[at[i]]->time > newest->time)) {
+            newest = vitals->events[at[i]];
             of = i;
         }
     }

@@ -35,7 +35,7 @@ void lease_clock_forget(struct lease_table *t, struct lease *l)
     }
 }
 
-void lease_tell_waiters(struct lease *l, int error)
+void lease_notify_waiters(struct lease *l, int error)
 {
     struct list *node;
     while ((node = list_pop_front(&l->waiters)) != NULL) {

@@ -82,7 +82,7 @@ static inline struct lease_clock *lease_clock(const struct lease_table *t, struc
 void lease_set_expiry(struct lease_table *t, struct lease *l, uint64_t expiry_ms);
 void lease_schedule_checkpoint(struct lease_table *t, struct lease *l, uint64_t now_ms);
 void lease_clock_forget(struct lease_table *t, struct lease *l); /* when the lease is removed */
-void lease_tell_waiters(struct lease *l, int error);
+void lease_notify_waiters(struct lease *l, int error);
 void lease_remove(struct lease_table *t, struct lease *l);
 void lease_query_passes(struct lease_table *t, const struct lease *l); /* moves queries past a removed lease */
 void lease_query_lose(struct lease_table *t);                          /* when the table is freed */

@@ -54,7 +54,7 @@ void lease_remove(struct lease_table *t, struct lease *l)
     lease_query_passes(t, l);
     keymap_remove(&t->by_id, &l->by_id);
     list_remove(&l->all);
-    lease_tell_waiters(l, ERR_LEASE_NOT_FOUND);
+    lease_notify_waiters(l, ERR_LEASE_NOT_FOUND);
     free(l->keys);
     free(l);
 }

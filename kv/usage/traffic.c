@@ -12,10 +12,10 @@
 struct group {
     struct keymap_node by_name;
     struct traffic_counts counts;
-    uint64_t told_writes; /* writes that traffic_busiest has already counted */
-    uint64_t told_bytes;  /* the same for traffic_heaviest */
-    size_t place;         /* in traffic.groups */
-    bool direct;          /* see traffic_group */
+    uint64_t reported_writes; /* writes that traffic_busiest has already counted */
+    uint64_t reported_bytes;  /* the same for traffic_heaviest */
+    size_t place;             /* in traffic.groups */
+    bool direct;              /* see traffic_group */
     uint8_t name[];
 };
 
@@ -150,8 +150,8 @@ struct bytes traffic_busiest(struct traffic *traffic, uint64_t *writes)
     *writes = 0;
     for (size_t i = 0; traffic != NULL && i < traffic->count; i++) {
         struct group *group = traffic->groups[i];
-        uint64_t fresh = group->counts.writes - group->told_writes;
-        group->told_writes = group->counts.writes;
+        uint64_t fresh = group->counts.writes - group->reported_writes;
+        group->reported_writes = group->counts.writes;
         if (fresh > *writes) {
             *writes = fresh;
             busiest = bytes_of(group->name, group->by_name.key_len);
@@ -166,8 +166,8 @@ struct bytes traffic_heaviest(struct traffic *traffic)
     uint64_t most = 0;
     for (size_t i = 0; traffic != NULL && i < traffic->count; i++) {
         struct group *group = traffic->groups[i];
-        uint64_t fresh = group->counts.written_bytes - group->told_bytes;
-        group->told_bytes = group->counts.written_bytes;
+        uint64_t fresh = group->counts.written_bytes - group->reported_bytes;
+        group->reported_bytes = group->counts.written_bytes;
         if (fresh > most) {
             most = fresh;
             heaviest = bytes_of(group->name, group->by_name.key_len);

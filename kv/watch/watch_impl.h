@@ -162,7 +162,7 @@ struct watcher {
     uint64_t serial;          /* unique, unlike ids, which can be reused */
     int64_t start;            /* the requested start revision; 0 = from now on */
     int64_t next_rev;         /* it skips events below this revision */
-    int64_t told;             /* its responses so far are complete up to this revision */
+    int64_t delivered;        /* its responses so far are complete up to this revision */
     uint64_t progress_number; /* the stream's progress_number when this watcher was created */
     bool prev_kv, no_put, no_delete, fragment, progress;
     bool progress_due; /* no events since the last tick */
@@ -246,8 +246,8 @@ struct watch_stream {
     struct list *cursor;            /* in_group node of the next watcher for the head item; NULL = not started */
     struct watch_group *last_group; /* the newest watcher's group, which the next one often shares */
     uint64_t progress_number;       /* number of PROGRESS_ALL items queued so far */
-    uint64_t told_number;           /* number of the last one that was pulled; `told` is its revision */
-    int64_t told;
+    uint64_t delivered_number;      /* number of the last one that was pulled; `delivered` is its revision */
+    int64_t delivered;
     struct heap_node progress_due;
     uint64_t progress_interval_ms;
     struct {

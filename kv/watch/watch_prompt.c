@@ -54,7 +54,7 @@ static bool notify_stream(struct watch_stream *s, size_t *visits)
         ++*visits;
         if (w->group->state != WATCH_LIVE && !CANARY(PROGRESS_AHEAD)) {
             complete = false;
-        } else if (w->told < h->fanned) {
+        } else if (w->delivered < h->fanned) {
             watch_queue_progress(s, WATCH_ITEM_PROGRESS, w->id, w->serial)->prompt = true;
             s->prompt.queued++;
         }

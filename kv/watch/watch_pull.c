@@ -200,10 +200,11 @@ static void check_order(const struct watch_stream *s, const struct watcher *w, i
     if (CANARY(WATCH_REPEATS) || CANARY(PROGRESS_AHEAD)) {
         return; /* leave the canary for the simulator to find */
     }
-    CHECK(first > w->told, "watch %lld gets revision %lld after %lld", (long long)w->id, (long long)first,
-          (long long)w->told);
-    CHECK(first > s->told || w->progress_number >= s->told_number, "watch %lld gets revision %lld after progress %lld",
-          (long long)w->id, (long long)first, (long long)s->told);
+    CHECK(first > w->delivered, "watch %lld gets revision %lld after %lld", (long long)w->id, (long long)first,
+          (long long)w->delivered);
+    CHECK(first > s->delivered || w->progress_number >= s->delivered_number,
+          "watch %lld gets revision %lld after progress %lld", (long long)w->id, (long long)first,
+          (long long)s->delivered);
 }
 
 /* No client could receive the response. It would get the same one again if it only lost its stream. */
@@ -243,7 +244,7 @@ static void start_response(struct watch_stream *s, struct watcher *w, struct wat
         return;
     }
     check_order(s, w, first);
-    w->told = r->item->segments[r->item->segment_count - 1].batch->rev;
+    w->delivered = r->item->segments[r->item->segment_count - 1].batch->rev;
     w->progress_due = false;
     s->hub->delivered += count;
     if (w->fragment && count >= 2 && head_len(r) + len >= fragment_bytes(s->hub)) {
@@ -299,20 +300,20 @@ static void pull_progress(struct watch_stream *s, const struct watch_item *item,
 {
     struct watcher all = {.id = item->watch_id}, *w = &all;
     if (item->kind == WATCH_ITEM_PROGRESS_ALL) {
-        CHECK(item->rev >= s->told, "progress %lld after %lld", (long long)item->rev, (long long)s->told);
-        s->told = item->rev;
-        s->told_number = item->number;
+        CHECK(item->rev >= s->delivered, "progress %lld after %lld", (long long)item->rev, (long long)s->delivered);
+        s->delivered = item->rev;
+        s->delivered_number = item->number;
     } else {
         w = watcher_find(s, item->watch_id);
         if (w == NULL || w->serial != item->number) {
             return; /* the watcher was canceled, and its id may have been reused */
         }
-        CHECK(item->rev >= w->told, "watch %lld gets progress %lld after %lld", (long long)w->id, (long long)item->rev,
-              (long long)w->told);
-        if (item->prompt && item->rev == w->told) {
+        CHECK(item->rev >= w->delivered, "watch %lld gets progress %lld after %lld", (long long)w->id,
+              (long long)item->rev, (long long)w->delivered);
+        if (item->prompt && item->rev == w->delivered) {
             return;
         }
-        w->told = item->rev;
+        w->delivered = item->rev;
     }
     struct watch_response r = {.watch_id = w->id};
     r.header_len = watch_encode_header(s->hub, item->rev, r.header);

@@ -321,7 +321,7 @@ void watch_create(struct watch_stream *s, const struct watch_request *request)
     }
     struct watcher *w = watcher_new(s, request, id);
     w->next_rev = start;
-    w->told = start - 1;
+    w->delivered = start - 1;
     w->start = request->start_revision;
     s->last_asked = w->start > s->last_asked ? w->start : s->last_asked;
     s->last_start = start > s->last_start ? start : s->last_start;

@@ -137,9 +137,9 @@ void peer_snapshot_ends(struct peer_snapshots *snapshots, bool good, uint64_t to
 /* A callback may add or remove peers, so the search restarts after each one. */
 static void report_unreachable(struct loop_later *later)
 {
-    struct peer_transport *t = container_of(later, struct peer_transport, telling);
+    struct peer_transport *t = container_of(later, struct peer_transport, report);
     bool more = true;
-    t->telling_queued = false;
+    t->report_queued = false;
     while (more) {
         more = false;
         list_each(node, &t->peers)
@@ -161,9 +161,9 @@ void peer_unreachable(struct peer *peer)
     struct peer_transport *t = peer->transport;
     peer->unreachable = true;
     peer->counts.sent_failures++;
-    if (!t->telling_queued) {
-        t->telling_queued = true;
-        loop_later(t->config.loop, &t->telling, report_unreachable);
+    if (!t->report_queued) {
+        t->report_queued = true;
+        loop_later(t->config.loop, &t->report, report_unreachable);
     }
 }
 

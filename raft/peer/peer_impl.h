@@ -83,7 +83,7 @@ struct stream_out {
     struct stream_writer writer;
     struct peer_item *item; /* the message that is being written */
     bool beat;              /* a heartbeat is due */
-    bool said;              /* a message was written since the timer last fired */
+    bool wrote;             /* a message was written since the timer last fired */
     struct loop_timer timer;
     uint64_t sent_bytes; /* the connection's byte count at the last check */
     uint64_t looked_ms;  /* the time of that check */
@@ -197,8 +197,8 @@ struct peer_transport {
     size_t snapshot_out_count;
     struct peer_pool pool;
     struct loop_timer probe_timer;
-    struct loop_later telling; /* runs the `unreachable` callbacks */
-    bool telling_queued;
+    struct loop_later report; /* runs the `unreachable` callbacks */
+    bool report_queued;
     uint64_t refused_ms; /* when refusing a request was last logged */
 };
 

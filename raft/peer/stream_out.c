@@ -67,7 +67,7 @@ static size_t fill_body(struct http1_request *request, uint8_t *buffer, size_t c
     size_t n = 0;
     while (n < cap && next_message(out)) {
         n += stream_write(&out->writer, buffer + n, cap - n);
-        out->said = true;
+        out->wrote = true;
     }
     out->peer->counts.sent_bytes += n;
     if (out->beat && stream_write_done(&out->writer) && cap - n >= STREAM_HEARTBEAT_MAX) {
@@ -97,11 +97,11 @@ static void on_timer(struct loop_timer *timer)
         http1_stream_cut(request);
         return;
     }
-    if (!out->said) {
+    if (!out->wrote) {
         out->beat = true;
         http1_stream_want_write(out->request);
     }
-    out->said = false;
+    out->wrote = false;
     set_timer(out);
 }
 
@@ -135,7 +135,7 @@ void stream_out_attach(struct stream_out *out, struct http1_request *request)
     }
     out->request = request;
     out->writer = (struct stream_writer){.kind = out->kind};
-    out->beat = out->said = false;
+    out->beat = out->wrote = false;
     out->moved_ms = out->looked_ms = now_ms(out);
     out->sent_bytes = http1_sent_bytes(request);
     request->state = out;

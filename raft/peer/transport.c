@@ -234,7 +234,7 @@ static void free_peers(struct peer_transport *t)
 
 static void free_transport(struct loop_later *later)
 {
-    struct peer_transport *t = container_of(later, struct peer_transport, telling);
+    struct peer_transport *t = container_of(later, struct peer_transport, report);
     peer_pool_free(&t->pool);
     buffer_free(&t->headers);
     free(t->urls);
@@ -252,8 +252,8 @@ void peer_transport_free(struct peer_transport *t)
     call_close_all(t);
     free_peers(t);
     loop_timer_stop(t->config.loop, &t->probe_timer);
-    if (t->telling_queued) {
-        list_remove(&t->telling.node);
+    if (t->report_queued) {
+        list_remove(&t->report.node);
     }
-    loop_later(t->config.loop, &t->telling, free_transport);
+    loop_later(t->config.loop, &t->report, free_transport);
 }

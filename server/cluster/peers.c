@@ -52,10 +52,10 @@ static void remember(struct peers *peers, const struct kv_member *members, size_
     }
 }
 
-static void tell_removal(struct peers *peers)
+static void log_removal(struct peers *peers)
 {
-    if (!peers->removal_told) {
-        peers->removal_told = true;
+    if (!peers->removal_logged) {
+        peers->removal_logged = true;
         struct arena arena = {0};
         /* If a peer reported the removal and this member never applied it, --force-new-cluster may be the cause. */
         const char *otherwise =
@@ -78,7 +78,7 @@ static void tell_removal(struct peers *peers)
 
 /* Delays disconnecting a removed member, so that it learns that its removal is committed. It needs that last message to
  * respond to a client that asked it to remove itself. */
-static void say_farewell(struct peers *peers, uint64_t id)
+static void delay_disconnect(struct peers *peers, uint64_t id)
 {
     struct loop *loop = peers->member->loop;
     peers->leaving = mem_realloc(peers->leaving, (peers->leaving_count + 1) * sizeof *peers->leaving);
@@ -106,7 +106,7 @@ static void align(struct peers *peers)
         if (kv_member(kv, peers->known[i]) == NULL) {
             log_info("removed member", log_hex("local-member-id", peers->member->id),
                      log_hex("removed-remote-peer-id", peers->known[i]));
-            say_farewell(peers, peers->known[i]);
+            delay_disconnect(peers, peers->known[i]);
         }
     }
     for (size_t i = 0; i < count; i++) {
@@ -120,7 +120,7 @@ static void align(struct peers *peers)
     remember(peers, members, count);
     arena_free(&arena);
     if (kv_member_removed(kv, peers->member->id)) {
-        tell_removal(peers);
+        log_removal(peers);
     }
 }
 
@@ -248,7 +248,7 @@ static void snapshot_reported(void *owner, uint64_t id, bool taken)
 
 static void removed_elsewhere(void *owner)
 {
-    tell_removal(owner);
+    log_removal(owner);
 }
 
 static void stopping(void *owner, uint64_t id)

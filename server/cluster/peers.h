@@ -24,7 +24,7 @@ struct peers {
     unsigned advance_tries;
     void (*removed)(void *owner);
     void *owner;
-    bool removal_told;
+    bool removal_logged;
     struct list snapshots;                              /* of outgoing_snapshot.node: snapshots being sent */
     struct histogram snapshot_syncs, snapshot_receives; /* received snapshots: sync time; total time */
 };

@@ -102,7 +102,7 @@ static void end(struct snapshot_receive *in)
 static void go_on(struct snapshot_receive *in);
 
 /* Passes the snapshot message to Raft once the file has its final name. The core installs or deletes the file. */
-static void tell(struct peers *peers, const struct raft_message *message)
+static void pass_to_raft(struct peers *peers, const struct raft_message *message)
 {
     core_step(peers->member->core, message);
     loop_again(peers->member->loop);
@@ -119,7 +119,7 @@ static void done(struct snapshot_receive *in)
         snprintf(reason, sizeof reason, "%s", strerror(in->error));
     } else {
         histogram_observe(&peers->snapshot_receives, clock_monotonic_ns() - in->begun_ns);
-        tell(peers, snapshot->message);
+        pass_to_raft(peers, snapshot->message);
     }
     if (error == ERR_DISK_FULL) {
         core_snapshot_does_not_fit(peers->member->core);
@@ -136,7 +136,7 @@ static void ran(struct loop_work *work)
     in->writing.len = 0;
     if (in->snapshot == NULL) {
         if (in->saving && in->error == 0 && in->peers->transport != NULL) {
-            tell(in->peers, &in->message);
+            pass_to_raft(in->peers, &in->message);
         }
         end(in);
     } else if (in->error != 0 || in->saving) {

@@ -27,7 +27,7 @@ void stop_notice_send(struct stop_notice *notice, struct peers *peers, void (*do
                                    .pending = 1,
                                    .done = done,
                                    .owner = owner};
-    for (size_t i = 0; i < peers->known_count && !peers->removal_told; i++) {
+    for (size_t i = 0; i < peers->known_count && !peers->removal_logged; i++) {
         if (peer_active_since_ms(peers->transport, peers->known[i]) != 0) {
             notice->calls[i] = (struct peer_call){.to = peers->known[i],
                                                   .loop = peers->member->loop,

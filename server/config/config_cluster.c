@@ -242,25 +242,25 @@ const char *config_duplicate_name_advice(struct config *c)
 
 static const char *check_advertised(struct config *c, const struct config_member *self)
 {
-    const struct url_list *own = &self->peer_urls, *told = &c->initial_advertise_peer_urls;
-    const char *why = config_same_urls(&c->arena, told, own, RESOLVE_TIMEOUT_S);
+    const struct url_list *own = &self->peer_urls, *advertised = &c->initial_advertise_peer_urls;
+    const char *why = config_same_urls(&c->arena, advertised, own, RESOLVE_TIMEOUT_S);
     if (why == NULL) {
         return NULL;
     }
-    const char *told_text = url_list_text(&c->arena, told), *list;
-    if ((list = missing(&c->arena, arena_printf(&c->arena, "%s=", c->name), own, told)) != NULL) {
+    const char *advertised_text = url_list_text(&c->arena, advertised), *list;
+    if ((list = missing(&c->arena, arena_printf(&c->arena, "%s=", c->name), own, advertised)) != NULL) {
         const char *twin = config_duplicate_name_advice(c);
         return arena_printf(&c->arena,
                             "--initial-cluster has %s but missing from --initial-advertise-peer-urls=%s (%s)%s%s", list,
-                            told_text, why, twin == NULL ? "" : ". ", twin == NULL ? "" : twin);
+                            advertised_text, why, twin == NULL ? "" : ". ", twin == NULL ? "" : twin);
     }
-    const char *self_text = member_text(&c->arena, "", c->name, told);
-    if ((list = missing(&c->arena, "", told, own)) != NULL) {
+    const char *self_text = member_text(&c->arena, "", c->name, advertised);
+    if ((list = missing(&c->arena, "", advertised, own)) != NULL) {
         return arena_printf(&c->arena, "--initial-advertise-peer-urls has %s but missing from --initial-cluster=%s",
                             list, self_text);
     }
-    return arena_printf(&c->arena, "failed to resolve %s to match --initial-cluster=%s (%s)", told_text, self_text,
-                        why);
+    return arena_printf(&c->arena, "failed to resolve %s to match --initial-cluster=%s (%s)", advertised_text,
+                        self_text, why);
 }
 
 static bool url_twice(const struct config *c)

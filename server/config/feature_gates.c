@@ -84,7 +84,7 @@ static void switch_stage(struct gates *gates, enum gate all)
 
 const char *gates_add(struct arena *arena, struct gates *gates, const char *text)
 {
-    bool told[GATE_COUNT] = {false};
+    bool given[GATE_COUNT] = {false};
     for (const char *p = text; *p != '\0'; p += *p == ',') {
         size_t len = strcspn(p, ",");
         int gate = GATE_ALL_ALPHA;
@@ -94,13 +94,13 @@ const char *gates_add(struct arena *arena, struct gates *gates, const char *text
             if (error != NULL) {
                 return error;
             }
-            gates->named[gate] = told[gate] = true;
+            gates->named[gate] = given[gate] = true;
             gates->on[gate] = on;
         }
         p += len;
     }
     for (enum gate all = GATE_ALL_ALPHA; all <= GATE_ALL_BETA; all++) {
-        if (told[all]) {
+        if (given[all]) {
             switch_stage(gates, all);
         }
     }

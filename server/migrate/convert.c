@@ -43,7 +43,7 @@ struct convert {
     const char *kept;   /* path where the original is kept */
     struct convert_source source;
     struct convert_position at;
-    int64_t begun_ns, said_ns;
+    int64_t begun_ns, logged_ns;
     char **reason;
 };
 
@@ -127,14 +127,14 @@ static int look(struct convert *c)
 
 /* --- step 4: build the new database ------------------------------------------------------------------------------- */
 
-static void say_progress(struct convert *c, const struct snapshot_install *install)
+static void log_progress(struct convert *c, const struct snapshot_install *install)
 {
     int64_t now = (int64_t)clock_monotonic_ns();
     uint64_t done, all;
-    if (now - c->said_ns < PROGRESS_NS) {
+    if (now - c->logged_ns < PROGRESS_NS) {
         return;
     }
-    c->said_ns = now;
+    c->logged_ns = now;
     snapshot_install_progress(install, &done, &all);
     log_info("converting the etcd database", log_str("path", c->config->db_path), log_uint("bytes-read", done),
              log_uint("bytes", all), log_uint("percent", all == 0 ? 0 : done * 100 / all));
@@ -148,7 +148,7 @@ static int build(struct convert *c, const struct backend_op *ids, size_t id_coun
     struct snapshot_install *install = snapshot_install_new(&settings);
     int progress;
     while ((progress = snapshot_install_step(install, STEP_ROWS)) == SNAPSHOT_MORE) {
-        say_progress(c, install);
+        log_progress(c, install);
     }
     if (progress != SNAPSHOT_DONE) {
         refuse(c, progress, "%s", snapshot_install_reason(install));
@@ -273,7 +273,7 @@ int convert_backend(const struct convert_config *config, const struct wal_conten
 {
     struct convert c = {
         .config = config, .log = log, .lock = -1, .reason = reason, .begun_ns = (int64_t)clock_monotonic_ns()};
-    c.said_ns = c.begun_ns;
+    c.logged_ns = c.begun_ns;
     c.built = arena_printf(&c.arena, "%s/" NEW_NAME, config->snap_dir);
     *reason = NULL;
     int error = run(&c);

@@ -30,7 +30,7 @@ void etcd_readable_adopt(const struct member *member)
     }
 }
 
-static void tell(const struct readable *r, int error)
+static void log_update(const struct readable *r, int error)
 {
     if (error == 0) {
         log_info("updated the etcd-readable database", log_str("path", r->member->db_path),
@@ -56,7 +56,7 @@ static void closed(struct core_view *view)
 static void finish(struct core_view *view, int error)
 {
     struct readable *r = view->owner;
-    tell(r, error);
+    log_update(r, error);
     if (error == 0) {
         r->log_bytes = wal_written_bytes(r->member->engine.log_jobs.wal);
         core_checkpoint_at(r->member->core, view->at);
@@ -177,7 +177,7 @@ void etcd_readable_end(struct readable *r)
         keep_backend(member);
     }
     if (index > r->file.index) {
-        tell(r, write_last(r, kv_backend(kv), index));
+        log_update(r, write_last(r, kv_backend(kv), index));
     }
     member->left_for_etcd = index == r->file.index;
 }

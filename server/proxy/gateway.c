@@ -36,7 +36,7 @@ const char *const *proxy_texts(const struct cli_call *call, const char *flag)
     return texts == NULL ? none : texts;
 }
 
-static void tell_left_out(const char *url)
+static void log_left_out(const char *url)
 {
     log_warn("ignoring discovered insecure endpoint; to use it, set --insecure-discovery and no CA file",
              log_str("endpoint", url));
@@ -54,7 +54,7 @@ static int discover(struct cli_call *call, const char *ca_file, struct srv_clien
     }
     log_info("discovered cluster from SRV", log_str("srv-server", domain), log_strs("endpoints", out->urls));
     if (!cli_bool(call, "insecure-discovery") || *ca_file != '\0') {
-        srv_clients_secure(out, tell_left_out);
+        srv_clients_secure(out, log_left_out);
     }
     if (out->count == 0) {
         log_warn("the SRV records list no TLS endpoint; using --endpoints");

@@ -50,10 +50,10 @@ static void on_message(struct client_call *call, struct bytes message)
     struct arena answered = {0}, urls = {0};
     const Etcdserverpb__MemberListResponse *answer = (const Etcdserverpb__MemberListResponse *)pb_unpack(
         &etcdserverpb__member_list_response__descriptor, message, &answered, NULL);
-    const char **told = answer == NULL ? NULL : urls_of(members, answer, &urls);
-    if (told != NULL && *told != NULL && !same(told, members->options.endpoints)) {
-        log_info("cluster membership changed; updating the endpoints", log_strs("endpoints", told));
-        members->options.endpoints = told;
+    const char **listed = answer == NULL ? NULL : urls_of(members, answer, &urls);
+    if (listed != NULL && *listed != NULL && !same(listed, members->options.endpoints)) {
+        log_info("cluster membership changed; updating the endpoints", log_strs("endpoints", listed));
+        members->options.endpoints = listed;
         members->client = client_new(members->loop, &members->options);
         arena_free(&members->urls);
         members->urls = urls;

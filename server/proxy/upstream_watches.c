@@ -285,7 +285,7 @@ static struct shared *encode(const Etcdserverpb__WatchResponse *answer, size_t f
 }
 
 /* Sends the events that w has not seen. `encoded` caches the whole batch, without and with prev_kv. */
-static void tell_events(struct watcher *w, const Etcdserverpb__WatchResponse *answer, struct shared *encoded[2])
+static void send_events(struct watcher *w, const Etcdserverpb__WatchResponse *answer, struct shared *encoded[2])
 {
     size_t from = 0;
     while (from < answer->n_events && answer->events[from]->kv->mod_revision < w->next) {
@@ -319,7 +319,7 @@ static void pass_on(struct upstream *t)
             continue;
         }
         for (size_t i = 0; i < t->fragment_count; i++) {
-            tell_events(w, t->fragments[i], encoded + 2 * i);
+            send_events(w, t->fragments[i], encoded + 2 * i);
         }
         w->next = w->next > next ? w->next : next;
     }

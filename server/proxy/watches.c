@@ -11,7 +11,7 @@
 
 /* --- responses ---------------------------------------------------------------------------------------------------- */
 
-static void say(struct viewer *viewer, const Etcdserverpb__WatchResponse *head, struct shared *events)
+static void send_response(struct viewer *viewer, const Etcdserverpb__WatchResponse *head, struct shared *events)
 {
     struct arena arena = {0};
     const struct call_part parts[] = {{.bytes = pb_pack(&head->base, &arena)},
@@ -28,7 +28,7 @@ void watch_stream_send(struct watcher *w, const Etcdserverpb__WatchResponse *ans
     w->viewer->header.base.n_unknown_fields = 0; /* the unknown fields are freed with the response */
     head.watch_id = w->id;
     head.n_events = 0;
-    say(w->viewer, &head, events);
+    send_response(w->viewer, &head, events);
 }
 
 /* --- watchers ----------------------------------------------------------------------------------------------------- */
@@ -59,7 +59,7 @@ static void answer_progress(struct viewer *viewer)
         Etcdserverpb__WatchResponse answer = ETCDSERVERPB__WATCH_RESPONSE__INIT;
         answer.header = &viewer->progress;
         answer.watch_id = NO_ID;
-        say(viewer, &answer, NULL);
+        send_response(viewer, &answer, NULL);
     }
 }
 
@@ -117,7 +117,7 @@ static void create(struct viewer *viewer, Etcdserverpb__WatchCreateRequest *requ
         refusal.watch_id = NO_ID;
         refusal.created = refusal.canceled = true;
         refusal.cancel_reason = (char *)(uintptr_t) "mvcc: duplicate watch ID provided on the WatchStream";
-        say(viewer, &refusal, NULL);
+        send_response(viewer, &refusal, NULL);
         return;
     }
     struct watcher *w = mem_zalloc(sizeof *w);
@@ -141,7 +141,7 @@ static void cancel(struct viewer *viewer, int64_t id)
         answer.header = &viewer->header;
         answer.watch_id = id;
         answer.canceled = true;
-        say(viewer, &answer, NULL);
+        send_response(viewer, &answer, NULL);
         free_watcher(w);
     }
 }

@@ -21,7 +21,7 @@
 static void lose(struct audit_log *log, uint64_t count)
 {
     atomic_fetch_add(&log->lost, count);
-    atomic_fetch_add(&log->lost_untold, count);
+    atomic_fetch_add(&log->lost_unreported, count);
 }
 
 static uint64_t count_lines(struct bytes lines)
@@ -101,9 +101,9 @@ static void *run(void *arg)
 /* --- on the event loop -------------------------------------------------------------------------------------------- */
 
 /* Records dropped lines in the audit log, and at most once every ten seconds in the server log. */
-static void tell_losses(struct audit_log *log, struct buffer *into)
+static void report_losses(struct audit_log *log, struct buffer *into)
 {
-    uint64_t lost = atomic_exchange(&log->lost_untold, 0), now_ms = loop_now_ms(log->loop);
+    uint64_t lost = atomic_exchange(&log->lost_unreported, 0), now_ms = loop_now_ms(log->loop);
     if (lost == 0) {
         return;
     }
@@ -113,8 +113,8 @@ static void tell_losses(struct audit_log *log, struct buffer *into)
     buffer_append(into, log->audit.lines.data, log->audit.lines.len);
     log->audit.lines.len = 0;
     log->audit.count = 0;
-    if (now_ms >= log->told_ms + 10000) {
-        log->told_ms = now_ms;
+    if (now_ms >= log->logged_ms + 10000) {
+        log->logged_ms = now_ms;
         log_warn("audit log lines were dropped: the destination is too slow or not writable",
                  log_str("audit-log", log->target.name), log_uint("lines", lost));
     }
@@ -150,7 +150,7 @@ static void hand_over(struct audit_log *log)
     } else {
         add_waiting(log, &lines);
         if (log->audit.broken == NULL) {
-            tell_losses(log, &log->waiting);
+            report_losses(log, &log->waiting);
         }
         log->written += count;
         pthread_cond_signal(&log->more);
@@ -289,7 +289,7 @@ void audit_log_end(struct audit_log *log)
     pthread_cond_signal(&log->more);
     pthread_mutex_unlock(&log->lock);
     bool ended = thread_join_within(log->thread, END_MS);
-    uint64_t lost = atomic_load(&log->lost_untold) + log->audit.unmade;
+    uint64_t lost = atomic_load(&log->lost_unreported) + log->audit.unmade;
     if (!ended || lost > 0) {
         log_warn("failed to write the last lines of the audit log", log_str("audit-log", log->target.name),
                  log_uint("lines", lost));

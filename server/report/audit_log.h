@@ -23,9 +23,9 @@ struct audit_log {
     struct loop_timer due;
     struct loop_hook hook;         /* with --audit-strict */
     struct audit_target target;    /* owned by the writer thread once it runs */
-    uint64_t written, told_ms;     /* lines written; when dropped lines were last logged */
+    uint64_t written, logged_ms;   /* lines written; when dropped lines were last logged */
     uint64_t safe_before, safe_ms; /* `safe` at the last check, and since when it has not advanced */
-    _Atomic uint64_t lost, lost_untold, safe;
+    _Atomic uint64_t lost, lost_unreported, safe;
     _Atomic int error; /* error of the last write to the destination; 0 = none */
 
     pthread_t thread;

@@ -23,7 +23,7 @@ static struct bytes view(ProtobufCBinaryData data)
     return bytes_of(data.data, data.len);
 }
 
-static void tell_user(const struct auth_change *change, const Etcdserverpb__InternalRaftRequest *r, struct arena *arena)
+static void log_user(const struct auth_change *change, const Etcdserverpb__InternalRaftRequest *r, struct arena *arena)
 {
     const char *const *before = roles_of(change->before, arena), *const *after = roles_of(change->after, arena);
     if (r->auth_user_add != NULL) {
@@ -51,7 +51,7 @@ static const char *permission_name(Authpb__Permission__Type type)
                                                          : "";
 }
 
-static void tell_role(const Etcdserverpb__InternalRaftRequest *r)
+static void log_role(const Etcdserverpb__InternalRaftRequest *r)
 {
     if (r->auth_role_add != NULL) {
         log_info("created a role", log_str("role-name", r->auth_role_add->name));
@@ -70,8 +70,8 @@ static void tell_role(const Etcdserverpb__InternalRaftRequest *r)
     }
 }
 
-static void tell_ignored(const struct auth_change *change, const Etcdserverpb__InternalRaftRequest *r,
-                         struct arena *arena)
+static void log_ignored(const struct auth_change *change, const Etcdserverpb__InternalRaftRequest *r,
+                        struct arena *arena)
 {
     if (r->auth_enable != NULL) {
         log_info("authentication is already enabled; ignored auth enable request");
@@ -82,7 +82,7 @@ static void tell_ignored(const struct auth_change *change, const Etcdserverpb__I
     }
 }
 
-static void tell_refused(const Etcdserverpb__InternalRaftRequest *r)
+static void log_refused(const Etcdserverpb__InternalRaftRequest *r)
 {
     if (r->auth_user_delete != NULL) {
         log_error("cannot delete 'root' user", log_str("user-name", r->auth_user_delete->name));
@@ -94,7 +94,7 @@ static void tell_refused(const Etcdserverpb__InternalRaftRequest *r)
     }
 }
 
-static void tell(const struct auth *auth, const struct auth_change *change, struct arena *arena)
+static void log_change(const struct auth *auth, const struct auth_change *change, struct arena *arena)
 {
     const Etcdserverpb__InternalRaftRequest *r = (const Etcdserverpb__InternalRaftRequest *)pb_unpack(
         &etcdserverpb__internal_raft_request__descriptor, shared_bytes(change->request), arena, NULL);
@@ -105,14 +105,14 @@ static void tell(const struct auth *auth, const struct auth_change *change, stru
             log_info(r->auth_enable != NULL ? "enabled authentication" : "disabled authentication",
                      log_uint("auth-revision", auth->revision));
         }
-        tell_user(change, r, arena);
-        tell_role(r);
+        log_user(change, r, arena);
+        log_role(r);
         break;
     case AUTH_IGNORED:
-        tell_ignored(change, r, arena);
+        log_ignored(change, r, arena);
         break;
     case AUTH_REFUSED:
-        tell_refused(r);
+        log_refused(r);
         break;
     }
 }
@@ -121,7 +121,7 @@ void log_auth_change(struct auth *auth)
 {
     for (struct auth_change change; auth_take_change(auth, &change);) {
         struct arena arena = {0};
-        tell(auth, &change, &arena);
+        log_change(auth, &change, &arena);
         arena_free(&arena);
         auth_change_free(&change);
     }

@@ -19,8 +19,8 @@ struct log_events {
     int64_t compacted, compacting; /* revisions: last finished; last requested */
     uint64_t compacting_since_ns;
     bool crowded; /* the warning about file descriptors was logged */
-    uint64_t reads_repeated, reads_told_ms;
-    uint64_t due_ms, late_told_ms; /* due_ms: the core's next deadline; 0 = none yet */
+    uint64_t reads_repeated, reads_logged_ms;
+    uint64_t due_ms, late_logged_ms; /* due_ms: the core's next deadline; 0 = none yet */
     /* For the metrics. */
     uint64_t late_heartbeats, keys_compacted;
     int64_t compacted_at_s; /* Unix time; 0 = no compaction since startup */
@@ -28,10 +28,10 @@ struct log_events {
 };
 
 /* Call after member_start. */
-void log_events_init(struct log_events *news, const struct member *member);
+void log_events_init(struct log_events *events, const struct member *member);
 /* Call before an iteration of the core. Warns if the iteration is late. */
-void log_events_late(struct log_events *news, uint64_t now_ms);
+void log_events_late(struct log_events *events, uint64_t now_ms);
 /* Call after the iteration. due_ms is the deadline of the next one; UINT64_MAX = none. */
-void log_events_write(struct log_events *news, uint64_t now_ms, uint64_t due_ms);
+void log_events_write(struct log_events *events, uint64_t now_ms, uint64_t due_ms);
 
 #endif

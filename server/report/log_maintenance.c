@@ -15,7 +15,7 @@ static struct log_field retention(const struct config *config)
                : log_int("revision-compaction-retention", config->auto_compaction_revisions);
 }
 
-static void tell_compaction(const struct config *config, const struct core_event *note)
+static void log_compaction(const struct config *config, const struct core_event *note)
 {
     bool periodic = config->auto_compaction_period_ns != 0;
     struct log_field revision = log_int("revision", note->revision), kept = retention(config);
@@ -32,7 +32,7 @@ static void tell_compaction(const struct config *config, const struct core_event
 
 /* --- periodic corruption check ------------------------------------------------------------------------------------ */
 
-static void tell_difference(const struct core_event *note)
+static void log_difference(const struct core_event *note)
 {
     struct log_field peer = log_hex("follower-peer-id", note->member);
     if (note->kind == CORE_EVENT_REVISION_AHEAD) {
@@ -52,7 +52,7 @@ static void tell_difference(const struct core_event *note)
     }
 }
 
-static void tell_own_change(const struct core_event *note)
+static void log_own_change(const struct core_event *note)
 {
     log_warn("found hash mismatch", log_int("revision-1", note->own.hash_revision),
              log_int("compact-revision-1", note->own.compact_revision), log_uint("hash-1", note->own.hash),
@@ -62,7 +62,7 @@ static void tell_own_change(const struct core_event *note)
 
 /* --- initial corruption check ------------------------------------------------------------------------------------- */
 
-static void tell_initial_peer(const struct member *member, const struct core_event *note)
+static void log_initial_peer(const struct member *member, const struct core_event *note)
 {
     struct log_field self = log_hex("local-member-id", member->id), peer = log_hex("remote-peer-id", note->member);
     struct log_field revision = log_int("local-member-revision", note->own.hash_revision);
@@ -79,7 +79,7 @@ static void tell_initial_peer(const struct member *member, const struct core_eve
              log_uint("remote-peer-hash", note->other.hash));
 }
 
-static void tell_initial_end(const struct member *member, int error)
+static void log_initial_end(const struct member *member, int error)
 {
     if (error == 0) {
         log_info("initial corruption checking passed; no corruption", log_hex("local-member-id", member->id));
@@ -98,7 +98,7 @@ static void tell_initial_end(const struct member *member, int error)
 
 /* --- compaction hash check ---------------------------------------------------------------------------------------- */
 
-static void tell_compaction_differs(const struct member *member, const struct core_event *note)
+static void log_compaction_differs(const struct member *member, const struct core_event *note)
 {
     log_error("Detected compaction hash mismatch", log_hex("leader-id", member->id),
               log_int("leader-revision", note->own.hash_revision),
@@ -107,22 +107,22 @@ static void tell_compaction_differs(const struct member *member, const struct co
               log_bool("quorum-exist", note->quorum));
 }
 
-static void tell(const struct member *member, const struct core_event *note)
+static void log_event(const struct member *member, const struct core_event *note)
 {
     switch (note->kind) {
     case CORE_EVENT_NONE:
         break;
     case CORE_EVENT_COMPACT_BEGIN:
     case CORE_EVENT_COMPACT_END:
-        tell_compaction(member->config, note);
+        log_compaction(member->config, note);
         break;
     case CORE_EVENT_OWN_HASH_CHANGED:
-        tell_own_change(note);
+        log_own_change(note);
         break;
     case CORE_EVENT_REVISION_AHEAD:
     case CORE_EVENT_COMPACT_AHEAD:
     case CORE_EVENT_HASH_DIFFERS:
-        tell_difference(note);
+        log_difference(note);
         break;
     case CORE_EVENT_DATA_CHECKED:
         log_info("finished peer corruption check", log_uint("number-of-peers-checked", note->count));
@@ -133,10 +133,10 @@ static void tell(const struct member *member, const struct core_event *note)
     case CORE_EVENT_INITIAL_DIFFERS:
     case CORE_EVENT_INITIAL_COMPACTED:
     case CORE_EVENT_INITIAL_UNKNOWN:
-        tell_initial_peer(member, note);
+        log_initial_peer(member, note);
         break;
     case CORE_EVENT_INITIAL_END:
-        tell_initial_end(member, note->error);
+        log_initial_end(member, note->error);
         break;
     case CORE_EVENT_COMPACTIONS_BEGIN:
         log_info("starting compact hash check", log_hex("local-member-id", member->id),
@@ -155,7 +155,7 @@ static void tell(const struct member *member, const struct core_event *note)
                  log_int("compactRevision", note->own.compact_revision));
         break;
     case CORE_EVENT_COMPACTION_DIFFERS:
-        tell_compaction_differs(member, note);
+        log_compaction_differs(member, note);
         break;
     default:
         log_repair_event(member, note);
@@ -167,7 +167,7 @@ void log_maintenance_write(const struct member *member)
 {
     struct core_event note;
     while (core_take_event(member->core, &note)) {
-        tell(member, &note);
+        log_event(member, &note);
     }
 }
 

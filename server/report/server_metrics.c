@@ -151,7 +151,7 @@ static void print_leases(struct core *core, struct buffer *out)
 
 static void print_work(const struct server_metrics *metrics, struct buffer *out)
 {
-    const struct log_events *news = metrics->news;
+    const struct log_events *events = metrics->events;
     struct kv *kv = core_kv(metrics->member->core);
     struct kv_counts counts = kv_stats(kv).counts;
     metrics_counter(out, "etcd_mvcc_put_total", "Put operations.", counts.puts);
@@ -161,13 +161,13 @@ static void print_work(const struct server_metrics *metrics, struct buffer *out)
     metrics_gauge(out, "etcd_debugging_mvcc_total_put_size_in_bytes",
                   "Total size of the keys and values put, in bytes.", (double)counts.put_bytes);
     metrics_counter(out, "etcd_debugging_mvcc_db_compaction_keys_total", "Key revisions removed by compaction.",
-                    news->keys_compacted);
+                    events->keys_compacted);
     metrics_gauge(out, "etcd_debugging_mvcc_db_compaction_last", "Unix time at which the last compaction finished.",
-                  (double)news->compacted_at_s);
+                  (double)events->compacted_at_s);
     metrics_counter(out, "etcd_server_slow_apply_total", "Requests that took longer than --warning-apply-duration.",
                     metrics->services->slow.applied);
     metrics_counter(out, "etcd_server_heartbeat_send_failures_total", "Heartbeats that the leader sent late.",
-                    news->late_heartbeats);
+                    events->late_heartbeats);
     metrics_gauge(out, "etcd_debugging_auth_revision", "Current revision of the auth store.",
                   (double)kv_auth(kv)->revision);
 }
@@ -210,15 +210,15 @@ static void print_tracing(const struct trace *trace, struct buffer *out)
     }
 }
 
-static void print_alarms(const struct log_events *news, struct buffer *out)
+static void print_alarms(const struct log_events *events, struct buffer *out)
 {
-    for (size_t i = 0; i < news->alarm_count; i++) {
+    for (size_t i = 0; i < events->alarm_count; i++) {
         char labels[96];
         if (i == 0) {
             metrics_head(out, "etcd_debugging_server_alarms", "gauge", "1 for each active alarm.");
         }
-        snprintf(labels, sizeof labels, "server_id=\"%" PRIx64 "\",alarm_type=\"%s\"", news->alarms[i].member_id,
-                 alarm_name((int)news->alarms[i].type));
+        snprintf(labels, sizeof labels, "server_id=\"%" PRIx64 "\",alarm_type=\"%s\"", events->alarms[i].member_id,
+                 alarm_name((int)events->alarms[i].type));
         metrics_row(out, "etcd_debugging_server_alarms", labels, 1);
     }
 }
@@ -423,7 +423,7 @@ static void print(struct metrics_source *source, struct buffer *out)
     print_work(metrics, out);
     print_clients(&metrics->services->counts, out);
     print_tracing(&metrics->services->trace, out);
-    print_alarms(metrics->news, out);
+    print_alarms(metrics->events, out);
     print_members(metrics, out);
     print_priority(core, out);
     time_metrics_print(metrics, out);

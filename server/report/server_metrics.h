@@ -15,7 +15,7 @@ struct server_metrics {
     struct metrics_source source;
     const struct member *member;
     const struct peers *peers;
-    const struct log_events *news;
+    const struct log_events *events;
     const struct services *services;
 };
 

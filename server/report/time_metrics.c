@@ -62,7 +62,7 @@ static void print_backend(const struct server_metrics *metrics, const struct cor
     print(out, "etcd_mvcc_hash_duration_seconds", &times->hashes, "Time to hash the whole database.");
     print(out, "etcd_mvcc_hash_rev_duration_seconds", &times->revision_hashes,
           "Time to hash the keys up to a revision.");
-    print(out, "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds", &metrics->news->compactions,
+    print(out, "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds", &metrics->events->compactions,
           "Compactions.");
     print(out, "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", &times->compaction_slices,
           "Length of each pause that compaction causes for other work.");

@@ -4,7 +4,7 @@
 #include "server/security/auto_tls.h"
 #include <stdlib.h>
 
-static void tell(enum log_level level, const char *text, const struct tls_rejection *r)
+static void log_rejection(enum log_level level, const char *text, const struct tls_rejection *r)
 {
     if (r->names == NULL) {
         log_line(level, text, log_str("remote-addr", r->connection->peer), log_str("server-name", r->server_name),
@@ -24,13 +24,13 @@ static enum log_level level_of(const struct tls_rejection *rejection)
 static void client_rejected(void *owner, const struct tls_rejection *rejection)
 {
     refusals_add(owner, REFUSAL_CLIENT, rejection, loop_now_ms(rejection->connection->loop));
-    tell(level_of(rejection), "rejected connection on client endpoint", rejection);
+    log_rejection(level_of(rejection), "rejected connection on client endpoint", rejection);
 }
 
 static void member_rejected(void *owner, const struct tls_rejection *rejection)
 {
     refusals_add(owner, REFUSAL_PEER, rejection, loop_now_ms(rejection->connection->loop));
-    tell(level_of(rejection), "rejected connection on peer endpoint", rejection);
+    log_rejection(level_of(rejection), "rejected connection on peer endpoint", rejection);
 }
 
 static int version(const char *text)
@@ -126,7 +126,7 @@ static struct tls *make_server_or_plain(const struct config *c, struct refusals 
     return make(&options);
 }
 
-static void tell_start(const struct config *c, const struct config_tls *tls, const char *text)
+static void log_start(const struct config *c, const struct config_tls *tls, const char *text)
 {
     struct arena arena = {0};
     const char **suites = arena_zalloc(&arena, (c->cipher_suites.count + 1) * sizeof *suites);
@@ -150,11 +150,11 @@ void certificates_open(struct certificates *certificates, struct config *c)
     *certificates = (struct certificates){0};
     auto_tls_prepare(c);
     if (any_of(&c->listen_peer_urls, URL_HTTPS)) {
-        tell_start(c, &c->peer_tls, "starting with peer TLS");
+        log_start(c, &c->peer_tls, "starting with peer TLS");
         certificates->members = make_server(c, &c->peer_tls, true, &certificates->refusals);
     }
     if (any_of(clients, URL_HTTPS) || any_of(clients, URL_UNIXS) || any_of(&c->listen_client_http_urls, URL_HTTPS)) {
-        tell_start(c, &c->client_tls, "starting with client TLS");
+        log_start(c, &c->client_tls, "starting with client TLS");
         certificates->clients = make_server(c, &c->client_tls, false, &certificates->refusals);
     }
     if (any_twins(clients)) {

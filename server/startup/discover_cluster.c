@@ -27,7 +27,7 @@ struct registry {
     size_t size;       /* expected cluster size */
     int64_t revision;
     Mvccpb__KeyValue **members; /* in registration order */
-    size_t count, told;
+    size_t count, logged;
 };
 
 /* --- requests: repeated until they succeed ------------------------------------------------------------------------ */
@@ -100,12 +100,12 @@ static const char *read_size(struct registry *r)
                         found->n_kvs == 0 ? "not found" : "is invalid", shell_quote(&r->c->arena, r->size_key));
 }
 
-static void tell_members(struct registry *r)
+static void log_members(struct registry *r)
 {
-    for (; r->told < r->count; r->told++) {
+    for (; r->logged < r->count; r->logged++) {
         log_info("found peer from discovery service",
-                 log_str("memberKey", text_of(&r->arena, r->members[r->told]->key)),
-                 log_str("memberInfo", text_of(&r->arena, r->members[r->told]->value)));
+                 log_str("memberKey", text_of(&r->arena, r->members[r->logged]->key)),
+                 log_str("memberInfo", text_of(&r->arena, r->members[r->logged]->value)));
     }
 }
 
@@ -121,7 +121,7 @@ static void read_members(struct registry *r)
             r->members[r->count++] = found->kvs[i];
         }
     }
-    tell_members(r);
+    log_members(r);
 }
 
 /* Reads the registry. Returns an error if the cluster is full without this member. */
@@ -163,7 +163,7 @@ static void await_change(struct registry *r)
     const char *key = arena_printf(&r->arena, "%s/members", r->prefix);
     Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
-    Etcdserverpb__WatchResponse *news;
+    Etcdserverpb__WatchResponse *update;
     struct client_status status;
     create.key = binary(key);
     create.range_end = behind(&r->arena, key);
@@ -175,13 +175,13 @@ static void await_change(struct registry *r)
     int got;
     do {
         got = client_stream_receive(stream, -1, &etcdserverpb__watch_response__descriptor, &r->arena,
-                                    (ProtobufCMessage **)&news, &status);
-    } while (got > 0 && news->n_events == 0 && !news->canceled);
+                                    (ProtobufCMessage **)&update, &status);
+    } while (got > 0 && update->n_events == 0 && !update->canceled);
     client_stream_close(stream);
     if (got < 0) {
         pause_after(r, "waiting for peers", status.text);
-    } else if (news->canceled && !login_renew(news->cancel_reason, r->client)) {
-        pause_after(r, "waiting for peers", news->cancel_reason);
+    } else if (update->canceled && !login_renew(update->cancel_reason, r->client)) {
+        pause_after(r, "waiting for peers", update->cancel_reason);
     }
 }
 

@@ -47,13 +47,13 @@ static void add(struct finding *f, const char *scheme, const char *service, cons
     }
     const char *url = arena_printf(arena, "%s://%s", scheme, srv_address(arena, record->host, record->port));
     int own = find_own(f, address);
-    const struct url *told = own < 0 ? NULL : &f->c->initial_advertise_peer_urls.items[own];
-    if (told != NULL && (told->scheme == URL_HTTPS) != (strcmp(scheme, "https") == 0)) {
+    const struct url *advertised = own < 0 ? NULL : &f->c->initial_advertise_peer_urls.items[own];
+    if (advertised != NULL && (advertised->scheme == URL_HTTPS) != (strcmp(scheme, "https") == 0)) {
         f->wrong = arena_printf(arena, "bootstrap at %s from DNS for %s has scheme mismatch with expected peer %s", url,
-                                service, told->text);
+                                service, advertised->text);
         return;
     }
-    const char *name = told != NULL ? f->c->name : arena_printf(arena, "%zu", f->strangers++);
+    const char *name = advertised != NULL ? f->c->name : arena_printf(arena, "%zu", f->strangers++);
     f->nodes[f->count] = arena_printf(arena, "%s=%s", name, url);
     buffer_printf(&f->cluster, "%s%s", f->count == 0 ? "" : ",", f->nodes[f->count]);
     f->count++;
@@ -89,10 +89,10 @@ static const char *look_up(struct finding *f, const char *scheme, const char *se
 static const char *find(struct finding *f)
 {
     struct config *c = f->c;
-    const struct url_list *told = &c->initial_advertise_peer_urls;
-    f->own = arena_alloc(&c->arena, (told->count + 1) * sizeof *f->own);
-    for (size_t i = 0; i < told->count; i++) {
-        f->own[i] = address_of(&c->arena, told->items[i].host, told->items[i].port, &f->wrong);
+    const struct url_list *advertised = &c->initial_advertise_peer_urls;
+    f->own = arena_alloc(&c->arena, (advertised->count + 1) * sizeof *f->own);
+    for (size_t i = 0; i < advertised->count; i++) {
+        f->own[i] = address_of(&c->arena, advertised->items[i].host, advertised->items[i].port, &f->wrong);
         if (f->own[i] == NULL) {
             return f->wrong;
         }

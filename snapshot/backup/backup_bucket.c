@@ -43,7 +43,7 @@ struct bucket {
     uint8_t tail[TAIL_BYTES]; /* the last bytes written, right-aligned */
     bool may_delete;          /* abort deletes the completed object: its name was free, or it is temporary */
     struct object_reader reader;
-    bool told_versions, told_uploads;
+    bool warned_versions, warned_uploads;
 };
 
 static struct bucket *of(struct backup_target *target)
@@ -88,8 +88,8 @@ static size_t put_headers(const struct bucket *b, struct object_pair headers[OWN
 static void look_for_versions(struct bucket *b)
 {
     struct bytes version = object_store_header(b->store, "x-amz-version-id");
-    if (version.len > 0 && !bytes_equal(version, bytes_str("null")) && !b->told_versions) {
-        b->told_versions = true;
+    if (version.len > 0 && !bytes_equal(version, bytes_str("null")) && !b->warned_versions) {
+        b->warned_versions = true;
         log_info("the backup bucket has versioning enabled; deleted backups use space until a lifecycle rule expires "
                  "noncurrent versions",
                  log_str("bucket", object_store_url(b->store)->bucket));
@@ -484,8 +484,8 @@ static int sweep(struct backup_target *target)
             error = give_up(b, name, upload);
         }
     }
-    if (error != 0 && error != ERR_STOPPED && !b->told_uploads) {
-        b->told_uploads = true;
+    if (error != 0 && error != ERR_STOPPED && !b->warned_uploads) {
+        b->warned_uploads = true;
         log_warn("incomplete multipart uploads remain in the bucket; add a lifecycle rule to abort them",
                  log_str("error", object_store_reason(b->store)));
     }

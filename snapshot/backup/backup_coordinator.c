@@ -103,7 +103,7 @@ static struct backup_order order_to(struct backup_coordinator *lead, struct back
                                     enum backup_order_kind kind)
 {
     peer->asked = true;
-    peer->tell = false;
+    peer->notify = false;
     return (struct backup_order){.kind = kind,
                                  .to = peer->id,
                                  .term = lead->term,
@@ -268,9 +268,9 @@ static int64_t due_s(const struct backup_coordinator *lead, int64_t wall_s)
     return next_s > 0 && next_s <= newest_s && newest_s > lead->tried_s ? newest_s : 0;
 }
 
-static bool is_to_be_told(const struct backup_peer *peer)
+static bool needs_notice(const struct backup_peer *peer)
 {
-    return peer->tell && peer->reached && !peer->asked;
+    return peer->notify && peer->reached && !peer->asked;
 }
 
 static size_t idle_turn(struct backup_coordinator *lead, const struct backup_coordinator_facts *facts,
@@ -284,7 +284,7 @@ static size_t idle_turn(struct backup_coordinator *lead, const struct backup_coo
     size_t n = 0;
     for (size_t i = 0; i < lead->count; i++) {
         struct backup_peer *peer = &lead->peers[i];
-        if (is_to_be_told(peer)) {
+        if (needs_notice(peer)) {
             orders[n++] = order_to(lead, peer, BACKUP_ASK);
         }
     }
@@ -321,7 +321,7 @@ static void taken(struct backup_coordinator *lead)
 {
     lead->last_s = lead->slot_s > lead->last_s ? lead->slot_s : lead->last_s;
     for (size_t i = 0; i < lead->count; i++) {
-        lead->peers[i].tell = !lead->peers[i].self && lead->peers[i].id != lead->runner;
+        lead->peers[i].notify = !lead->peers[i].self && lead->peers[i].id != lead->runner;
     }
     be_idle(lead);
 }
@@ -416,12 +416,12 @@ uint64_t backup_coordinator_wait_ms(const struct backup_coordinator *lead, int64
     if (lead->state != BACKUP_IDLE) {
         return FIRST_POLL_MS;
     }
-    bool tells = false;
+    bool notifies = false;
     for (size_t i = 0; i < lead->count; i++) {
-        tells |= is_to_be_told(&lead->peers[i]);
+        notifies |= needs_notice(&lead->peers[i]);
     }
     int64_t next_s = backup_schedule_next(lead->schedule, wall_s > lead->tried_s ? wall_s : lead->tried_s);
-    if (tells || due_s(lead, wall_s) > 0) {
+    if (notifies || due_s(lead, wall_s) > 0) {
         return 0;
     }
     /* Wait a minute at most, because the wall clock may be changed. */

@@ -46,7 +46,7 @@ struct backup_peer {
     bool clear;     /* it told this leader that it is idle, and has had no order since */
     bool able;      /* it can take a backup, according to its last response */
     bool tried;     /* it was already assigned the current slot */
-    bool tell;      /* it must be notified of the last completed slot */
+    bool notify;    /* it must be notified of the last completed slot */
     uint64_t at_ms; /* when it last got an order to start, or reported a running backup */
 };
 

@@ -147,10 +147,10 @@ void snapshot_checksum_offer(struct snapshot_checksum *c, uint64_t offset, struc
     }
 }
 
-void snapshot_checksum_text(const uint8_t said[SNAPSHOT_CHECKSUM_BYTES], const uint8_t is[SNAPSHOT_CHECKSUM_BYTES],
+void snapshot_checksum_text(const uint8_t stored[SNAPSHOT_CHECKSUM_BYTES], const uint8_t is[SNAPSHOT_CHECKSUM_BYTES],
                             char text[SNAPSHOT_CHECKSUM_TEXT])
 {
-    const uint8_t *sums[2] = {said, is};
+    const uint8_t *sums[2] = {stored, is};
     int n = 0;
     for (unsigned i = 0; i < 2; i++) {
         n += snprintf(text + n, (size_t)(SNAPSHOT_CHECKSUM_TEXT - n), i == 0 ? "expected sha256 [" : ", got [");
@@ -163,9 +163,9 @@ void snapshot_checksum_text(const uint8_t said[SNAPSHOT_CHECKSUM_BYTES], const u
 
 int snapshot_checksum_end(struct snapshot_checksum *c, char reason[SNAPSHOT_CHECKSUM_TEXT])
 {
-    uint8_t said[SNAPSHOT_CHECKSUM_BYTES];
+    uint8_t stored[SNAPSHOT_CHECKSUM_BYTES];
     int number = 0, error = fill(c, c->end, NULL, &number);
-    error = error != 0 ? error : c->source->read(c->source, c->end, said, sizeof said, &number);
+    error = error != 0 ? error : c->source->read(c->source, c->end, stored, sizeof stored, &number);
     if (error != 0) {
         snprintf(reason, SNAPSHOT_CHECKSUM_TEXT, "%s", strerror(number));
         snapshot_checksum_abandon(c);
@@ -175,8 +175,8 @@ int snapshot_checksum_end(struct snapshot_checksum *c, char reason[SNAPSHOT_CHEC
     error = c->error;
     if (error != 0) {
         snprintf(reason, SNAPSHOT_CHECKSUM_TEXT, "%s", strerror(c->error_number));
-    } else if (memcmp(said, c->is, sizeof said) != 0) {
-        snapshot_checksum_text(said, c->is, reason);
+    } else if (memcmp(stored, c->is, sizeof stored) != 0) {
+        snapshot_checksum_text(stored, c->is, reason);
         error = ERR_CORRUPT_DATA;
     }
     release(c);

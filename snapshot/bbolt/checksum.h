@@ -23,7 +23,7 @@ int snapshot_checksum_end(struct snapshot_checksum *c, char reason[SNAPSHOT_CHEC
 void snapshot_checksum_abandon(struct snapshot_checksum *c);
 
 /* "expected sha256 [1 2 …], got [3 4 …]": etcd's words. */
-void snapshot_checksum_text(const uint8_t said[SNAPSHOT_CHECKSUM_BYTES], const uint8_t is[SNAPSHOT_CHECKSUM_BYTES],
+void snapshot_checksum_text(const uint8_t stored[SNAPSHOT_CHECKSUM_BYTES], const uint8_t is[SNAPSHOT_CHECKSUM_BYTES],
                             char text[SNAPSHOT_CHECKSUM_TEXT]);
 
 #endif

@@ -119,16 +119,16 @@ int reader_open(struct snapshot_reader *r)
 
 static int checksum_end(struct snapshot_reader *r)
 {
-    uint8_t is[EVP_MAX_MD_SIZE], *said;
+    uint8_t is[EVP_MAX_MD_SIZE], *stored;
     int error_number = 0;
     CHECK(EVP_DigestFinal_ex(r->digest, is, NULL) == 1);
     struct buffer trailer = {0};
-    said = buffer_reserve(&trailer, 32);
-    int error = r->source->read(r->source, r->snapshot_bytes, said, 32, &error_number);
+    stored = buffer_reserve(&trailer, 32);
+    int error = r->source->read(r->source, r->snapshot_bytes, stored, 32, &error_number);
     if (error != 0) {
         snprintf(r->reason, sizeof r->reason, "offset %" PRIu64 ": %s", r->snapshot_bytes, strerror(error_number));
-    } else if (memcmp(is, said, 32) != 0) {
-        snapshot_checksum_text(said, is, r->checksum_mismatch);
+    } else if (memcmp(is, stored, 32) != 0) {
+        snapshot_checksum_text(stored, is, r->checksum_mismatch);
         error = reader_refuse(r, r->snapshot_bytes, "%s", r->checksum_mismatch);
     }
     buffer_free(&trailer);

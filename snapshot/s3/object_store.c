@@ -157,7 +157,7 @@ static int make_ready(struct object_store *store, const struct object_request *r
 /* --- the response ------------------------------------------------------------------------------------------------- */
 
 /* Sets the reason to the request and the error: "PUT s3://bucket/prefix/name: what". */
-static void say(struct object_store *store, const struct object_request *r, const char *what)
+static void set_reason(struct object_store *store, const struct object_request *r, const char *what)
 {
     const struct object_url *url = &store->url;
     const char *name = r->name == NULL ? "" : r->name, *path = r->name == NULL ? "" : url->path;
@@ -212,7 +212,7 @@ static void read_error(struct object_store *store, const struct object_request *
              store->code[0] != '\0' ? " " : "", store->code, message[0] != '\0' || size[0] != '\0' ? ": " : "",
              size[0] != '\0' ? size : message, id.len > 0 ? " (request " : "", (int)(id.len < 64 ? id.len : 64),
              id.len > 0 ? (const char *)id.data : "", id.len > 0 ? ")" : "");
-    say(store, r, text);
+    set_reason(store, r, text);
 }
 
 /* --- retries ------------------------------------------------------------------------------------------------------ */
@@ -314,7 +314,7 @@ static bool attempt(struct object_store *store, const struct object_request *r, 
     store->code[0] = '\0';
     store->status = 0;
     if (error != 0) {
-        say(store, r, store->reason);
+        set_reason(store, r, store->reason);
         *remedy = error == ERR_AGAIN ? OBJECT_WAIT : OBJECT_FINAL;
     } else {
         const struct object_http_request q = {.place = &ready.place,
@@ -331,13 +331,14 @@ static bool attempt(struct object_store *store, const struct object_request *r, 
         store->status = failure == NULL ? object_http_status(store->http) : 0;
         store->answered = store->answered || failure == NULL;
         if (failure != NULL) {
-            say(store, r, failure);
+            set_reason(store, r, failure);
             *remedy = object_http_refused(store->http) ? OBJECT_FINAL : OBJECT_WAIT;
         } else if (!is_good(store, r)) {
             read_error(store, r);
             *remedy = object_retry(store->status, store->code);
         } else if (lacks_result(store, r)) {
-            say(store, r,
+            set_reason(
+                store, r,
                 arena_printf(&ready.arena, "%d, but the response contains no complete %s", store->status, r->result));
             *remedy = OBJECT_CARRY;
         } else {

@@ -185,7 +185,7 @@ const char *age_header_read(struct bytes begin, const struct age_keys *keys, uin
     static const char damaged[] = "its age header is corrupt";
     struct bytes rest = begin, line;
     bool found = keys->has_file_key, more;
-    uint8_t said[MAC], is[MAC];
+    uint8_t stored[MAC], is[MAC];
     memcpy(file_key, keys->file_key, AGE_FILE_KEY_BYTES);
     if (!bytes_has_prefix(begin, bytes_str(AGE_VERSION_LINE))) {
         return "it uses an unsupported version of the age format";
@@ -196,7 +196,7 @@ const char *age_header_read(struct bytes begin, const struct age_keys *keys, uin
             return damaged;
         }
     }
-    if (!more || line.len != 4 + KEY_TEXT || line.data[3] != ' ' || !take_text(bytes_skip(line, 4), said)) {
+    if (!more || line.len != 4 + KEY_TEXT || line.data[3] != ' ' || !take_text(bytes_skip(line, 4), stored)) {
         return damaged;
     }
     if (!found) {
@@ -205,5 +205,5 @@ const char *age_header_read(struct bytes begin, const struct age_keys *keys, uin
     }
     seal_header(file_key, bytes_of(begin.data, (size_t)(line.data - begin.data) + 3), is);
     *len = (size_t)(rest.data - begin.data);
-    return CRYPTO_memcmp(said, is, MAC) == 0 ? NULL : damaged;
+    return CRYPTO_memcmp(stored, is, MAC) == 0 ? NULL : damaged;
 }

@@ -176,7 +176,7 @@ static void sync_log(void)
     }
 }
 
-static void tell_followers(enum type type, struct message m, const uint8_t *payload)
+static void send_to_followers(enum type type, struct message m, const uint8_t *payload)
 {
     for (int i = 1; member.id == LEADER && i < MEMBERS; i++) {
         add_message(&links[i].out, type, m, payload);
@@ -195,7 +195,7 @@ static void member_receive(struct link *from, struct message m, const uint8_t *p
         if (member.batch_bytes + sizeof m + m.bytes > BATCH_BYTES) {
             sync_log();
         }
-        tell_followers(APPEND, m, payload);
+        send_to_followers(APPEND, m, payload);
         add_message(&member.entries, APPEND, m, payload);
         memcpy(batch + member.batch_bytes, payload - sizeof m, sizeof m + m.bytes);
         member.batch_bytes += sizeof m + m.bytes;
@@ -209,7 +209,7 @@ static void commit_and_apply(void)
     uint64_t quorum = links[1].acknowledged > links[2].acknowledged ? links[1].acknowledged : links[2].acknowledged;
     if (quorum > member.committed) {
         member.committed = quorum;
-        tell_followers(COMMIT, (struct message){.number = quorum}, filler);
+        send_to_followers(COMMIT, (struct message){.number = quorum}, filler);
     }
     size_t at = 0;
     for (struct message m; member.applied < member.committed; member.applied++, at += sizeof m + m.bytes) {

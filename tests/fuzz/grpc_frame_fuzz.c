@@ -8,7 +8,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void deliver(struct bytes message, bool compressed, struct buffer *told)
+static void deliver(struct bytes message, bool compressed, struct buffer *transcript)
 {
     struct buffer unpacked = {0};
     CHECK(message.len <= LIMIT);
@@ -16,12 +16,12 @@ static void deliver(struct bytes message, bool compressed, struct buffer *told)
         CHECK(unpacked.len <= LIMIT);
         message = buffer_bytes(&unpacked);
     }
-    buffer_printf(told, "%zu:", message.len);
-    buffer_append(told, message.data, message.len);
+    buffer_printf(transcript, "%zu:", message.len);
+    buffer_append(transcript, message.data, message.len);
     buffer_free(&unpacked);
 }
 
-static void read_all(struct bytes stream, size_t step, struct buffer *told)
+static void read_all(struct bytes stream, size_t step, struct buffer *transcript)
 {
     struct frame_reader reader = {.limit = LIMIT};
     enum frame_result result = FRAME_MORE;
@@ -30,12 +30,12 @@ static void read_all(struct bytes stream, size_t step, struct buffer *told)
         struct bytes in = bytes_of(stream.data + at, n), message;
         bool compressed;
         while ((result = frame_read(&reader, &in, &message, &compressed)) == FRAME_MESSAGE) {
-            deliver(message, compressed, told);
+            deliver(message, compressed, transcript);
         }
         CHECK(result != FRAME_MORE || in.len == 0);
         CHECK(frame_buffered(&reader) <= LIMIT);
     }
-    buffer_printf(told, "=%d", (int)result);
+    buffer_printf(transcript, "=%d", (int)result);
     frame_free(&reader);
 }
 

@@ -8,7 +8,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct loop loop;
-static struct buffer *told;
+static struct buffer *transcript;
 
 /* A request whose body is taken as it comes, with a pause after each piece. */
 static struct taken {
@@ -22,7 +22,7 @@ static void handle(void *owner, struct http1_request *r)
     struct bytes q = http1_query(r, "q", 0);
     struct bytes type = http1_header(r, "content-type");
     CHECK(r->body.len <= 1000);
-    buffer_printf(told, "[%.*s %.*s %.*s %.*s %zu %zu]", (int)r->method.len, r->method.data, (int)r->path.len,
+    buffer_printf(transcript, "[%.*s %.*s %.*s %.*s %zu %zu]", (int)r->method.len, r->method.data, (int)r->path.len,
                   r->path.data, (int)q.len, q.data, (int)type.len, type.data, r->header_count, r->body.len);
     http1_respond(r, 200, "text/plain", r->body);
 }
@@ -39,7 +39,7 @@ static void on_body(struct http1_request *r, struct bytes data)
 
 static void on_body_end(struct http1_request *r)
 {
-    buffer_printf(told, "[taken %llu %llx]", (unsigned long long)taken.len, (unsigned long long)taken.sum);
+    buffer_printf(transcript, "[taken %llu %llx]", (unsigned long long)taken.len, (unsigned long long)taken.sum);
     taken.request = NULL;
     http1_respond(r, 204, NULL, (struct bytes){0});
 }
@@ -80,7 +80,7 @@ static void converse(struct bytes in, size_t step, struct buffer *out)
     static const struct http1_options options = {.handle = handle, .take = take, .max_body_bytes = 1000};
     int ends[2];
     CHECK(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
-    told = out;
+    transcript = out;
     struct connection *connection = connection_new(&loop, ends[0], NULL, NULL);
     http1_serve(connection, &options, (struct bytes){0});
     uint8_t answer[4096];

@@ -8,19 +8,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define NOW_MS INT64_C(1800000000000)
 
-static void decide(const Kedgepb__History *said, unsigned variant, struct arena *arena)
+static void decide(const Kedgepb__History *description, unsigned variant, struct arena *arena)
 {
     const struct takeover_state state = {.address = 1, .write_ms = NOW_MS - 1000, .command_ms = NOW_MS - 2000};
     Kedgepb__History *own = takeover_describe(&state, NULL, NOW_MS, arena);
     own->id = 1;
     own->standing->pending = (variant & 1) != 0;
-    const struct takeover_party peer = {said, NOW_MS - 10, NOW_MS};
+    const struct takeover_party peer = {description, NOW_MS - 10, NOW_MS};
     const struct takeover_verdict verdict = takeover_decide(&(struct takeover_facts){.own = {own, NOW_MS, NOW_MS},
                                                                                      .running = (variant & 2) != 0,
                                                                                      .alone = (variant & 4) != 0,
                                                                                      .peers = &peer,
                                                                                      .peer_count = 1});
-    CHECK(verdict.outcome != TAKEOVER_JOIN || own->standing->pending || said->standing->command_age_ms < 1000);
+    CHECK(verdict.outcome != TAKEOVER_JOIN || own->standing->pending || description->standing->command_age_ms < 1000);
     CHECK(strchr(takeover_explain(&verdict, arena), '\n') == NULL);
 }
 
@@ -28,10 +28,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena arena = {0};
     struct takeover_file record;
-    const Kedgepb__History *said =
+    const Kedgepb__History *description =
         (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, bytes_of(data, size), &arena, NULL);
-    for (unsigned variant = 0; said != NULL && said->standing != NULL && variant < 8; variant++) {
-        decide(said, variant, &arena);
+    for (unsigned variant = 0; description != NULL && description->standing != NULL && variant < 8; variant++) {
+        decide(description, variant, &arena);
     }
     const struct raft_entry entry = {.data = shared_copy(bytes_of(data, size))};
     const bool is_write = takeover_is_client_write(&entry);

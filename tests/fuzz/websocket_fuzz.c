@@ -4,7 +4,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void read_all(struct bytes stream, size_t step, struct buffer *told)
+static void read_all(struct bytes stream, size_t step, struct buffer *transcript)
 {
     struct websocket w = {0};
     enum websocket_frame frame = WEBSOCKET_TEXT;
@@ -13,8 +13,8 @@ static void read_all(struct bytes stream, size_t step, struct buffer *told)
         websocket_feed(&w, bytes_of(stream.data + at, stream.len - at < step ? stream.len - at : step));
         while (frame != WEBSOCKET_CLOSE && websocket_read(&w, &frame, &content)) {
             CHECK(content.len <= WEBSOCKET_MESSAGE_BYTES);
-            buffer_printf(told, "%d:%zu:", (int)frame, content.len);
-            buffer_append(told, content.data, content.len);
+            buffer_printf(transcript, "%d:%zu:", (int)frame, content.len);
+            buffer_append(transcript, content.data, content.len);
         }
     }
     websocket_free(&w);

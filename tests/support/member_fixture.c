@@ -246,7 +246,7 @@ static void free_member(struct running *member)
     list_init(&loop->hooks);
     loop_close(loop);
     free(serving->ports);
-    free(serving->news.alarms);
+    free(serving->events.alarms);
     free(serving->scrub.repairs.log_path);
     free((char *)(uintptr_t)serving->scrub.repairs.log.data_dir);
     config_free(&member->config);

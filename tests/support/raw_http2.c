@@ -149,7 +149,7 @@ void raw_http2_message(struct raw_http2 *raw, int32_t stream, uint8_t flags, con
     free(framed);
 }
 
-static void tell_headers(struct raw_http2 *raw, uint8_t *payload, size_t len, uint8_t flags, uint32_t stream)
+static void describe_headers(struct raw_http2 *raw, uint8_t *payload, size_t len, uint8_t flags, uint32_t stream)
 {
     buffer_printf(&raw->text, "HEADERS %u%s", stream, (flags & NGHTTP2_FLAG_END_STREAM) != 0 ? " END_STREAM" : "");
     for (;;) {
@@ -170,14 +170,14 @@ static void tell_headers(struct raw_http2 *raw, uint8_t *payload, size_t len, ui
     buffer_printf(&raw->text, "\n");
 }
 
-static void tell(struct raw_http2 *raw, uint8_t *frame, size_t len)
+static void describe_frame(struct raw_http2 *raw, uint8_t *frame, size_t len)
 {
     uint8_t flags = frame[4];
     uint32_t stream = get_be32(frame + 5);
     uint8_t *payload = frame + HEAD;
     switch (frame[3]) {
     case NGHTTP2_HEADERS:
-        tell_headers(raw, payload, len, flags, stream);
+        describe_headers(raw, payload, len, flags, stream);
         break;
     case NGHTTP2_DATA:
         buffer_printf(&raw->text, "DATA %u%s %zu bytes\n", stream,
@@ -213,7 +213,7 @@ static void tell(struct raw_http2 *raw, uint8_t *frame, size_t len)
     }
 }
 
-static void tell_frames(struct raw_http2 *raw)
+static void describe_frames(struct raw_http2 *raw)
 {
     size_t at = 0;
     while (raw->in.len - at >= HEAD) {
@@ -221,7 +221,7 @@ static void tell_frames(struct raw_http2 *raw)
         if (raw->in.len - at < HEAD + len) {
             break;
         }
-        tell(raw, raw->in.data + at, len);
+        describe_frame(raw, raw->in.data + at, len);
         at += HEAD + len;
     }
     buffer_consume(&raw->in, at);
@@ -238,7 +238,7 @@ const char *raw_http2_receive(struct raw_http2 *raw, int quiet_ms)
         ssize_t n = recv(raw->fd, buffer_reserve(&raw->in, 65536), 65536, 0);
         if (n > 0) {
             raw->in.len += (size_t)n;
-            tell_frames(raw);
+            describe_frames(raw);
             quiet = pause_of((uint64_t)quiet_ms);
         } else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
             if (!raw->ended) {

@@ -73,9 +73,9 @@ static size_t readable_bytes(const struct records *r, size_t cap)
 }
 
 /* Detects an incomplete handshake record. OpenSSL cannot act on it yet, and a session takes 100 times the memory. */
-static bool is_half(const struct records *r, struct bytes said)
+static bool is_half(const struct records *r, struct bytes received)
 {
-    return said.data[0] == SSL3_RT_HANDSHAKE &&
+    return received.data[0] == SSL3_RT_HANDSHAKE &&
            (r->head_len > 0 || (r->left > 0 && r->left <= SSL3_RT_MAX_ENCRYPTED_LENGTH));
 }
 
@@ -232,7 +232,7 @@ static void step_due(struct tls_connection *t)
     tls_step_due(t->tls, t->connection->loop, &t->step);
 }
 
-static void tell_rejected(struct tls_connection *t)
+static void report_rejected(struct tls_connection *t)
 {
     const struct tls_options *o = &t->tls->options;
     const char *name = t->ssl == NULL ? NULL : SSL_get_servername(t->ssl, TLSEXT_NAMETYPE_host_name);
@@ -262,7 +262,7 @@ static void refuse(struct tls_connection *t)
 {
     loop_timer_stop(t->connection->loop, &t->silence);
     tls_step_rest(t->tls, t->connection->loop, &t->step, false);
-    tell_rejected(t);
+    report_rejected(t);
     if (t->tls->options.server) {
         connection_linger(t->connection);
         connection_hold(t->connection, CONNECTION_MUTE);
@@ -341,7 +341,7 @@ static void on_silence(struct loop_timer *timer)
     address_format(&own, text, sizeof text);
     tls_refuse(&t->diagnosis, NET_FAILURE_NO_RESPONSE, "read %s %s->%s: i/o timeout",
                own.any.sa_family == AF_UNIX ? "unix" : "tcp", text, connection->peer);
-    tell_rejected(t);
+    report_rejected(t);
     connection_close(connection);
 }
 
@@ -356,7 +356,7 @@ static bool refuse_ancient(struct tls_connection *t, uint8_t first)
     }
     tls_refuse(&t->diagnosis, NET_FAILURE_HANDSHAKE, "tls: unsupported SSLv2 handshake received");
     connection_plain.write(t->connection, alert, sizeof alert);
-    tell_rejected(t);
+    report_rejected(t);
     return true;
 }
 
@@ -403,7 +403,7 @@ static ssize_t read_handshake(struct tls_connection *t, uint8_t *out, size_t cap
     if (n == 0) {
         bool cut = t->records.left > 0 || t->records.head_len > 0;
         tls_refuse(&t->diagnosis, cut ? NET_FAILURE_UNEXPECTED_EOF : NET_FAILURE_EOF, cut ? "unexpected EOF" : "EOF");
-        tell_rejected(t);
+        report_rejected(t);
         return -ECONNRESET; /* not 0: the protocol has not started, so it must not see on_end */
     }
     if (n <= 0) {

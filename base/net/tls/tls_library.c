@@ -49,17 +49,17 @@ static const OSSL_ALGORITHM *query(void *context, int operation, int *transient)
 }
 
 /* Passes on the default provider's TLS groups and signature algorithms. */
-static int tell_capabilities(void *context, const char *capability, OSSL_CALLBACK *tell, void *arg)
+static int get_capabilities(void *context, const char *capability, OSSL_CALLBACK *callback, void *arg)
 {
     (void)context;
-    return OSSL_PROVIDER_get_capabilities(whole, capability, tell, arg);
+    return OSSL_PROVIDER_get_capabilities(whole, capability, callback, arg);
 }
 
 static int begin(const OSSL_CORE_HANDLE *handle, const OSSL_DISPATCH *core, const OSSL_DISPATCH **functions,
                  void **context)
 {
     static const OSSL_DISPATCH own[] = {{OSSL_FUNC_PROVIDER_QUERY_OPERATION, (void (*)(void))query},
-                                        {OSSL_FUNC_PROVIDER_GET_CAPABILITIES, (void (*)(void))tell_capabilities},
+                                        {OSSL_FUNC_PROVIDER_GET_CAPABILITIES, (void (*)(void))get_capabilities},
                                         {0, NULL}};
     (void)handle, (void)core;
     *functions = own;

@@ -15,7 +15,7 @@ static bool has_serial(STACK_OF(X509_REVOKED) * revoked, const X509 *certificate
     return false;
 }
 
-static void tell_revoked(const X509 *certificate, struct tls_verify_result *diagnosis)
+static void report_revoked(const X509 *certificate, struct tls_verify_result *diagnosis)
 {
     const ASN1_INTEGER *serial = X509_get0_serialNumber(certificate);
     struct buffer hex = {0};
@@ -36,7 +36,7 @@ static bool none_revoked(X509_CRL *list, SSL *ssl, struct tls_verify_result *dia
         found = has_serial(revoked, sk_X509_value(others, i)) ? sk_X509_value(others, i) : NULL;
     }
     if (found != NULL) {
-        tell_revoked(found, diagnosis);
+        report_revoked(found, diagnosis);
     }
     return found == NULL;
 }

@@ -121,7 +121,7 @@ bool progress_is_shown(const struct progress *p)
 }
 
 /* Errors in writing to the terminal are ignored. */
-static void say(const struct progress *p, const char *text, size_t len)
+static void emit(const struct progress *p, const char *text, size_t len)
 {
     ssize_t n = write(p->fd, text, len);
     (void)n;
@@ -132,7 +132,7 @@ void progress_clear(struct progress *p)
     static const char line_off[] = "\r\033[K";
     if (p->shown) {
         p->shown = false;
-        say(p, line_off, sizeof line_off - 1);
+        emit(p, line_off, sizeof line_off - 1);
     }
 }
 
@@ -145,7 +145,7 @@ static void draw(struct progress *p, uint64_t now_ns)
     int len = snprintf(out, sizeof out, "\r%s\033[K", line);
     p->shown = true;
     p->drawn_ns = now_ns;
-    say(p, out, (size_t)len);
+    emit(p, out, (size_t)len);
 }
 
 void progress_set(struct progress *p, uint64_t done, uint64_t all)

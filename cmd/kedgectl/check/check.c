@@ -144,7 +144,7 @@ int check_tidy(struct session *s, int64_t deleted_at, FILE *out)
     return status;
 }
 
-static void tell_errors(const struct load_result *result)
+static void print_errors(const struct load_result *result)
 {
     if (result->errors != NULL) {
         printf("FAIL: too many errors\n");
@@ -178,7 +178,7 @@ bool check_interrupted(void)
 static int judge(const struct load_result *r, unsigned rate)
 {
     bool good = r->errors == NULL;
-    tell_errors(r);
+    print_errors(r);
     if (r->per_second / rate <= 0.9) {
         printf("FAIL: Throughput too low: %d writes/s\n", (int)r->per_second + 1);
         good = false;
@@ -314,7 +314,7 @@ static int run_datascale(struct session *s, const struct model *model)
     }
     int status = check_tidy(s, deleted_at, stdout);
     if (status == 0 && result.errors != NULL) {
-        tell_errors(&result);
+        print_errors(&result);
         status = CLI_ERROR;
     }
     if (status == 0) {

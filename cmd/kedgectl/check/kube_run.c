@@ -40,7 +40,7 @@ struct run {
     struct kube_object identities[KUBE_MAX_API_SERVERS], addresses[KUBE_MAX_API_SERVERS], controllers[CONTROLLERS];
     uint64_t node_count, next_renewal, steady_pods;
     uint64_t pod_stride; /* distance between pods at consecutive stages of their lifecycle */
-    uint64_t begun_ns, told_ns, tell_every_ns, backlog_limit;
+    uint64_t begun_ns, reported_ns, report_every_ns, backlog_limit;
 };
 
 /* Lease object names that cannot collide with those of nodes. */
@@ -253,13 +253,13 @@ static bool idle(const struct kube *k)
     return k->writes == 0 && k->calls == 0 && list_empty(&k->reads);
 }
 
-static bool time_to_tell(struct run *r)
+static bool report_due(struct run *r)
 {
     uint64_t now = clock_monotonic_ns();
-    if (now - r->told_ns < r->tell_every_ns) {
+    if (now - r->reported_ns < r->report_every_ns) {
         return false;
     }
-    r->told_ns = now;
+    r->reported_ns = now;
     return true;
 }
 
@@ -270,7 +270,7 @@ static void drain(struct run *r)
     uint64_t since = clock_monotonic_ns();
     while (!idle(k)) {
         uint64_t limit_s = k->result->errors > 0 ? FAILED_DRAIN_SECONDS : DRAIN_SECONDS;
-        if (time_to_tell(r)) {
+        if (report_due(r)) {
             fprintf(stderr, "  waiting for requests to finish: %llu errors\n", (unsigned long long)k->result->errors);
         }
         if (clock_monotonic_ns() - since > limit_s * KUBE_SECOND) {
@@ -282,7 +282,7 @@ static void drain(struct run *r)
     since = clock_monotonic_ns();
     while (k->first_revision != 0 && !kube_watches_current(k) &&
            clock_monotonic_ns() - since < CHECK_CLEANUP_MS * KUBE_MS) {
-        if (time_to_tell(r)) {
+        if (report_due(r)) {
             fprintf(stderr, "  waiting for the watches to catch up\n");
         }
         step(r, UINT64_MAX);
@@ -308,7 +308,7 @@ static void create_objects(struct run *r)
         while (k->writes >= SETUP_WRITES) {
             step(r, UINT64_MAX);
         }
-        if (time_to_tell(r)) {
+        if (report_due(r)) {
             fprintf(stderr, "  %llu of %llu objects\n", (unsigned long long)i, (unsigned long long)total);
         }
     }
@@ -345,7 +345,7 @@ static void run_load(struct run *r)
     clock_t cpu = clock();
     fprintf(stderr, "%u nodes: running the load\n", k->options->nodes);
     k->measuring = true;
-    r->begun_ns = r->told_ns = clock_monotonic_ns();
+    r->begun_ns = r->reported_ns = clock_monotonic_ns();
     uint64_t now = r->begun_ns, end = now + k->options->duration_ns;
     for (; result->stopped == NULL; now = clock_monotonic_ns()) {
         uint64_t next = send_due(r, now);
@@ -356,7 +356,7 @@ static void run_load(struct run *r)
             result->overloaded = true;
             kube_stop(k, "too many writes are waiting");
         }
-        if (time_to_tell(r)) {
+        if (report_due(r)) {
             fprintf(stderr, "  %.0f of %.0f s: %llu writes, write p99 %.1f ms, watch lag p99 %.1f ms, %llu errors\n",
                     (double)(now - r->begun_ns) / 1e9, (double)k->options->duration_ns / 1e9,
                     (unsigned long long)result->writes, kube_latency_ms(&result->write, 0.99),
@@ -402,8 +402,8 @@ static void init(struct run *r)
     }
     list_init(&k->retries);
     list_init(&k->reads);
-    r->told_ns = clock_monotonic_ns();
-    r->tell_every_ns = (isatty(STDERR_FILENO) ? 2 : 10) * KUBE_SECOND;
+    r->reported_ns = clock_monotonic_ns();
+    r->report_every_ns = (isatty(STDERR_FILENO) ? 2 : 10) * KUBE_SECOND;
     r->node_count = o->nodes;
     r->steady_pods = (uint64_t)o->nodes * o->pods_per_node;
     r->leases = mem_zalloc((r->node_count + JOINING_NODES) * sizeof *r->leases);

@@ -100,7 +100,7 @@ static void print_json(struct printer *p, const ProtobufCMessage *message)
 /* --- list --------------------------------------------------------------------------------------------------------- */
 
 /* Prints the restorable periods and warnings to stderr, because programs may parse the rows on stdout. */
-static void tell_spans(struct printer *p, const Kedgepb__BackupListResponse *r)
+static void print_spans(struct printer *p, const Kedgepb__BackupListResponse *r)
 {
     for (size_t i = 0; i < r->n_spans; i++) {
         const Kedgepb__BackupSpan *span = r->spans[i];
@@ -147,7 +147,7 @@ static int print_list(struct printer *p, const Kedgepb__BackupListResponse *r)
             note_row(&table, r->backups[i]);
         }
         print_rows(p, &table);
-        tell_spans(p, r);
+        print_spans(p, r);
         return CLI_OK;
     }
 }

@@ -88,7 +88,7 @@ struct place {
     int64_t revision;
 };
 
-static void tell_place(void *arg)
+static void export_place(void *arg)
 {
     const struct place *place = arg;
     char number[32];
@@ -113,7 +113,7 @@ static int run(struct hold *h, int64_t revision, char **command)
     struct arena *arena = &h->session->call->arena;
     struct place place = {h, revision};
     int error;
-    pid_t child = spawn_start(command, tell_place, &place, &error);
+    pid_t child = spawn_start(command, export_place, &place, &error);
     if (child < 0) {
         return cli_fail(CLI_ERROR, "%s", spawn_error(arena, command[0], error));
     }

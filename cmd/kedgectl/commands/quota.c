@@ -95,7 +95,7 @@ static ProtobufCBinaryData quota_key(struct cli_call *call, int place)
 }
 
 /* Prints the current usage next to the quota. Keys that already exceed the quota are not deleted. */
-static int tell(struct session *s, struct bytes prefix, const struct quota *quota)
+static int print_usage(struct session *s, struct bytes prefix, const struct quota *quota)
 {
     struct arena *arena = &s->call->arena;
     const char *error;
@@ -136,7 +136,8 @@ int verb_quota_set(struct cli_call *call)
     quota_parse(text, &quota);
     const struct session_call what = {KV_PUT, false, s.timeout_ms};
     const char *error = session_unary(&s, &what, &put.base, &etcdserverpb__put_response__descriptor, &response);
-    return session_end(&s, error != NULL ? cli_fail(CLI_ERROR, "%s", error) : tell(&s, cli_arg(call, 0), &quota));
+    return session_end(&s,
+                       error != NULL ? cli_fail(CLI_ERROR, "%s", error) : print_usage(&s, cli_arg(call, 0), &quota));
 }
 
 int verb_quota_rm(struct cli_call *call)

@@ -9,7 +9,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-__attribute__((noreturn)) static void run_child(char *const *command, void (*prepare)(void *arg), void *arg, int told)
+__attribute__((noreturn)) static void run_child(char *const *command, void (*prepare)(void *arg), void *arg,
+                                                int error_pipe)
 {
     int null = open("/dev/null", O_RDONLY);
     if (null >= 0) {
@@ -22,31 +23,31 @@ __attribute__((noreturn)) static void run_child(char *const *command, void (*pre
     prepare(arg);
     execvp(command[0], command);
     int error = errno;
-    ssize_t written = write(told, &error, sizeof error);
+    ssize_t written = write(error_pipe, &error, sizeof error);
     (void)written;
     _exit(127);
 }
 
 pid_t spawn_start(char *const *command, void (*prepare)(void *arg), void *arg, int *error)
 {
-    int told[2];
+    int error_pipe[2];
     *error = 0;
-    if (pipe2(told, O_CLOEXEC) != 0) {
+    if (pipe2(error_pipe, O_CLOEXEC) != 0) {
         *error = errno;
         return -1;
     }
     fflush(stdout); /* not all streams: a thread that waits for standard input holds its lock */
     pid_t child = fork();
     if (child == 0) {
-        run_child(command, prepare, arg, told[1]);
+        run_child(command, prepare, arg, error_pipe[1]);
     }
-    close(told[1]);
+    close(error_pipe[1]);
     if (child < 0) {
         *error = errno;
-    } else if (read(told[0], error, sizeof *error) != (ssize_t)sizeof *error) { /* EOF: the exec succeeded */
+    } else if (read(error_pipe[0], error, sizeof *error) != (ssize_t)sizeof *error) { /* EOF: the exec succeeded */
         *error = 0;
     }
-    close(told[0]);
+    close(error_pipe[0]);
     if (child > 0 && *error != 0) {
         waitpid(child, NULL, 0);
     }

@@ -120,25 +120,25 @@ static char *quoted_variable(const char *name, const void *text, size_t len)
     return (char *)out.data;
 }
 
-struct told {
+struct trigger {
     const Etcdserverpb__WatchResponse *response;
     const Mvccpb__Event *event;
 };
 
-static void tell_event(void *arg)
+static void export_event(void *arg)
 {
     static const Mvccpb__KeyValue none = MVCCPB__KEY_VALUE__INIT;
-    const struct told *told = arg;
-    const Etcdserverpb__WatchResponse *r = told->response;
-    const Mvccpb__KeyValue *kv = told->event->kv == NULL ? &none : told->event->kv;
-    const char *type = printer_event_name((int)told->event->type);
+    const struct trigger *trigger = arg;
+    const Etcdserverpb__WatchResponse *r = trigger->response;
+    const Mvccpb__KeyValue *kv = trigger->event->kv == NULL ? &none : trigger->event->kv;
+    const char *type = printer_event_name((int)trigger->event->type);
     putenv(mem_printf("ETCD_WATCH_REVISION=%lld", (long long)(r->header == NULL ? 0 : r->header->revision)));
     putenv(quoted_variable("ETCD_WATCH_EVENT_TYPE", type, strlen(type)));
     putenv(quoted_variable("ETCD_WATCH_KEY", kv->key.data, kv->key.len));
     putenv(quoted_variable("ETCD_WATCH_VALUE", kv->value.data, kv->value.len));
 }
 
-static void tell_failure(char *const *command, const char *why)
+static void print_failure(char *const *command, const char *why)
 {
     fprintf(stderr, "command [");
     for (int i = 0; command[i] != NULL; i++) {
@@ -152,9 +152,9 @@ static bool run_commands(char *const *command, const Etcdserverpb__WatchResponse
     struct arena arena = {0};
     const char *wrong = NULL;
     for (size_t i = 0; i < r->n_events && wrong == NULL; i++) {
-        struct told told = {r, r->events[i]};
+        struct trigger trigger = {r, r->events[i]};
         int error, status = 0;
-        pid_t child = spawn_start(command, tell_event, &told, &error);
+        pid_t child = spawn_start(command, export_event, &trigger, &error);
         if (child < 0) {
             wrong = spawn_error(&arena, command[0], error);
         } else if (waitpid(child, &status, 0) == child) {
@@ -162,7 +162,7 @@ static bool run_commands(char *const *command, const Etcdserverpb__WatchResponse
         }
     }
     if (wrong != NULL) {
-        tell_failure(command, wrong);
+        print_failure(command, wrong);
     }
     arena_free(&arena);
     return wrong == NULL;

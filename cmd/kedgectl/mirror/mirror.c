@@ -17,23 +17,23 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define TELL_MS 30000
+#define PROGRESS_MS 30000
 #define REOPEN_MS 200
 
-static void on_tell(struct loop_timer *timer)
+static void print_progress(struct loop_timer *timer)
 {
-    struct mirror *m = container_of(timer, struct mirror, tell);
+    struct mirror *m = container_of(timer, struct mirror, progress_timer);
     struct loop *loop = client_loop(m->session->client);
     printf("%lld\n", (long long)m->copied);
     fflush(stdout);
-    loop_timer_set(loop, timer, loop_now_ms(loop) + TELL_MS);
+    loop_timer_set(loop, timer, loop_now_ms(loop) + PROGRESS_MS);
 }
 
 /* --- the revision to resume from ---------------------------------------------------------------------------------- */
 
 static _Atomic int64_t reached; /* the first revision not copied yet; 0 during the initial copy */
 
-static void tell_reached(void)
+static void print_resume_hint(void)
 {
     char text[96] = "To resume from here: --rev=", digits[24];
     size_t len = strlen(text), count = 0;
@@ -54,7 +54,7 @@ static void tell_reached(void)
 
 static void on_ending(int number)
 {
-    tell_reached();
+    print_resume_hint();
     raise(number);
 }
 
@@ -191,8 +191,8 @@ static const char *mirror(struct mirror *m)
     const struct cli_call *call = m->session->call;
     struct loop *loop = client_loop(m->session->client);
     int64_t revision = cli_number(call, "rev");
-    m->tell.fire = on_tell;
-    loop_timer_set(loop, &m->tell, loop_now_ms(loop) + TELL_MS);
+    m->progress_timer.fire = print_progress;
+    loop_timer_set(loop, &m->progress_timer, loop_now_ms(loop) + PROGRESS_MS);
     signals_catch(on_ending);
     /* With --rev, the initial copy is skipped, and replication starts at that revision. */
     m->next_revision = revision;
@@ -209,9 +209,9 @@ static const char *mirror(struct mirror *m)
         reached = 0;
         error = mirror_copy(m);
     }
-    loop_timer_stop(loop, &m->tell);
+    loop_timer_stop(loop, &m->progress_timer);
     if (!is_compacted(error)) {
-        tell_reached();
+        print_resume_hint();
     }
     return error;
 }

@@ -13,7 +13,7 @@ struct mirror {
     bool deletes;                      /* --delete */
     int64_t next_revision;             /* the first revision that is not copied yet */
     int64_t copied;
-    struct loop_timer tell;
+    struct loop_timer progress_timer;
     const struct client *away; /* the cluster last reported as unavailable; NULL = none */
 };
 

@@ -233,7 +233,7 @@ static const char *check_stretch(struct page *page, const struct stretch *stretc
     return m->deletes ? delete_stretch(page, stretch) : NULL;
 }
 
-static void tell_others(const struct mirror *m, int64_t others)
+static void print_extra_keys(const struct mirror *m, int64_t others)
 {
     if (others > 0) {
         fprintf(stderr,
@@ -308,7 +308,7 @@ const char *mirror_copy(struct mirror *m)
     arena_free(&key_arena[1]);
     if (error == NULL) {
         m->next_revision = request.revision + 1;
-        tell_others(m, others);
+        print_extra_keys(m, others);
     }
     return error;
 }

@@ -13,7 +13,7 @@ static const char *side(const struct mirror *m, const struct client *client)
     return client == m->destination ? "destination" : "source";
 }
 
-static void tell_away(struct mirror *m, const struct client *client, const char *why)
+static void report_offline(struct mirror *m, const struct client *client, const char *why)
 {
     if (m->away != client) {
         m->away = client;
@@ -33,7 +33,7 @@ static void on_waiting(void *owner, struct client *client, uint64_t since_ms)
 {
     struct arena arena = {0};
     if (clock_monotonic_ns() / 1000000 - since_ms >= PATIENCE_MS) {
-        tell_away(owner, client, client_connect_errors(client, &arena));
+        report_offline(owner, client, client_connect_errors(client, &arena));
     }
     arena_free(&arena);
 }
@@ -69,7 +69,7 @@ const char *mirror_ask(struct mirror *m, struct client *client, struct arena *ar
             return session_failure(m->session, client, arena, &status, false);
         }
         if (clock_monotonic_ns() / 1000000 - begun_ms >= PATIENCE_MS) {
-            tell_away(m, client, status.text);
+            report_offline(m, client, status.text);
         }
         usleep(RETRY_MS * 1000);
     }

@@ -284,7 +284,7 @@ static void last_words(void)
     progress_clear(progress_now);
 }
 
-static void tell_saved(const struct save *s, uint64_t took_ns)
+static void report_saved(const struct save *s, uint64_t took_ns)
 {
     log_info("fetched snapshot", log_str("endpoint", s->session->endpoints[0]),
              log_str("size", human_bytes(s->arena, s->bytes)), log_duration("took", took_ns),
@@ -337,7 +337,7 @@ static const char *save(struct save *s, const char *path)
     stream_check_free(s->check);
     buffer_free(&s->waiting);
     if (s->error == NULL) {
-        tell_saved(s, clock_monotonic_ns() - begun_ns);
+        report_saved(s, clock_monotonic_ns() - begun_ns);
     }
     return s->error;
 }

@@ -146,20 +146,20 @@ static void ask_other_server(const struct session *s, struct client *client, str
         return;
     }
     const Etcdserverpb__StatusResponse *status = (const Etcdserverpb__StatusResponse *)response;
-    Kedgepb__Vitals *said = vitals_new(&answer->arena, Vitals, vitals);
-    said->id = status->header->member_id;
-    said->version = status->version;
-    said->program = arena_printf(&answer->arena, "%s", older_learner ? "kedge" : "");
-    said->learner = status->islearner;
-    said->committed = status->raftindex;
-    said->in_use = (uint64_t)status->dbsizeinuse;
-    said->leader = status->leader;
-    said->term = status->raftterm;
-    said->applied = status->raftappliedindex;
-    said->size = (uint64_t)status->dbsize;
-    said->quota = status->dbsizequota > 0 ? (uint64_t)status->dbsizequota : 0;
-    take_alarms(s, client, &answer->arena, said);
-    answer->response = &said->base;
+    Kedgepb__Vitals *vitals = vitals_new(&answer->arena, Vitals, vitals);
+    vitals->id = status->header->member_id;
+    vitals->version = status->version;
+    vitals->program = arena_printf(&answer->arena, "%s", older_learner ? "kedge" : "");
+    vitals->learner = status->islearner;
+    vitals->committed = status->raftindex;
+    vitals->in_use = (uint64_t)status->dbsizeinuse;
+    vitals->leader = status->leader;
+    vitals->term = status->raftterm;
+    vitals->applied = status->raftappliedindex;
+    vitals->size = (uint64_t)status->dbsize;
+    vitals->quota = status->dbsizequota > 0 ? (uint64_t)status->dbsizequota : 0;
+    take_alarms(s, client, &answer->arena, vitals);
+    answer->response = &vitals->base;
 }
 
 static const char *without_scheme(const char *url)
@@ -187,11 +187,11 @@ static const char *take_answer(Kedgepb__MemberOverview *m, const struct endpoint
 {
     const char *refused = "";
     for (size_t i = 0; i < count; i++) {
-        Kedgepb__Vitals *said = answers[i].error == NULL ? (Kedgepb__Vitals *)answers[i].response : NULL;
-        if (said != NULL && said->id == m->id) {
+        Kedgepb__Vitals *vitals = answers[i].error == NULL ? (Kedgepb__Vitals *)answers[i].response : NULL;
+        if (vitals != NULL && vitals->id == m->id) {
             int64_t answered_ms = (begun_ns + (int64_t)answers[i].took_ns) / 1000000;
-            m->said = said;
-            m->clock_ahead_ms = said->wall_ms == 0 ? 0 : said->wall_ms - answered_ms;
+            m->said = vitals;
+            m->clock_ahead_ms = vitals->wall_ms == 0 ? 0 : vitals->wall_ms - answered_ms;
             return answers[i].endpoint;
         }
         if (answers[i].code == CERTIFICATE_REFUSED && strcmp(answers[i].endpoint, m->url) == 0) {
@@ -208,17 +208,18 @@ static void note_strangers(struct arena *arena, const Kedgepb__Overview *overvie
 {
     Kedgepb__Vitals *own = NULL;
     for (size_t i = 0; i < overview->n_members && own == NULL; i++) {
-        Kedgepb__Vitals *said = overview->members[i]->said;
-        own = said != NULL && said->history != NULL && said->history->id != 0 ? said : NULL;
+        Kedgepb__Vitals *vitals = overview->members[i]->said;
+        own = vitals != NULL && vitals->history != NULL && vitals->history->id != 0 ? vitals : NULL;
     }
     for (size_t i = 0; own != NULL && i < count; i++) {
-        const Kedgepb__Vitals *said = answers[i].error == NULL ? (Kedgepb__Vitals *)answers[i].response : NULL;
-        if (said != NULL && said->history != NULL && said->history->id != 0 && said->history->id != own->history->id) {
+        const Kedgepb__Vitals *vitals = answers[i].error == NULL ? (Kedgepb__Vitals *)answers[i].response : NULL;
+        if (vitals != NULL && vitals->history != NULL && vitals->history->id != 0 &&
+            vitals->history->id != own->history->id) {
             Kedgepb__History **all = arena_alloc(arena, (own->n_conflicts + 1) * sizeof(Kedgepb__History *));
             for (size_t k = 0; k < own->n_conflicts; k++) {
                 all[k] = own->conflicts[k];
             }
-            all[own->n_conflicts++] = said->history;
+            all[own->n_conflicts++] = vitals->history;
             own->conflicts = all;
         }
     }

@@ -49,28 +49,28 @@ static const Kedgepb__Vitals *ask(struct survey *survey, const struct init_membe
     struct client *client = client_new(NULL, &options);
     enum grpc_code code = client_unary(client, "/kedgepb.Insight/Vitals", TIMEOUT_MS, &request.base,
                                        &kedgepb__vitals__descriptor, arena, &response, &status);
-    const Kedgepb__Vitals *said = code == GRPC_OK ? (const Kedgepb__Vitals *)response : NULL;
-    if (code == GRPC_UNIMPLEMENTED || (said != NULL && !said->reports_old_cas)) {
+    const Kedgepb__Vitals *vitals = code == GRPC_OK ? (const Kedgepb__Vitals *)response : NULL;
+    if (code == GRPC_UNIMPLEMENTED || (vitals != NULL && !vitals->reports_old_cas)) {
         add_line(survey, obstacles, "%s runs etcd or an older kedge, which cannot report who uses a CA. Upgrade it.",
                  member->name);
-        said = NULL;
-    } else if (said == NULL) {
+        vitals = NULL;
+    } else if (vitals == NULL) {
         const bool refused = client_certificate_failure(client) != NET_FAILURE_OTHER;
         add_line(survey, obstacles, "%s does not respond (%s). %s", member->name, printable(survey, status.text),
                  refused ? "Copy its certificates to its host." : "Start it.");
     }
     client_free(client);
-    return said;
+    return vitals;
 }
 
 /* Every CA file of the member must have the new CA. */
-static bool trusts_new_ca(const struct survey *survey, const Kedgepb__Vitals *said)
+static bool trusts_new_ca(const struct survey *survey, const Kedgepb__Vitals *vitals)
 {
-    for (size_t i = 0; i < said->n_certificates; i++) {
-        bool found = said->certificates[i]->position != KEDGEPB__CERTIFICATE__POSITION__CA;
-        for (size_t k = 0; k < said->n_certificates && !found; k++) {
-            found = strcmp(said->certificates[k]->use, said->certificates[i]->use) == 0 &&
-                    strcmp(said->certificates[k]->subject, survey->new_ca) == 0;
+    for (size_t i = 0; i < vitals->n_certificates; i++) {
+        bool found = vitals->certificates[i]->position != KEDGEPB__CERTIFICATE__POSITION__CA;
+        for (size_t k = 0; k < vitals->n_certificates && !found; k++) {
+            found = strcmp(vitals->certificates[k]->use, vitals->certificates[i]->use) == 0 &&
+                    strcmp(vitals->certificates[k]->subject, survey->new_ca) == 0;
         }
         if (!found) {
             return false;
@@ -102,10 +102,10 @@ static void check_user(struct survey *survey, const char *name, const Kedgepb__O
 }
 
 /* After the last stage, the new CA is the only one. */
-static void check_only_ca(struct survey *survey, const char *name, const Kedgepb__Vitals *said)
+static void check_only_ca(struct survey *survey, const char *name, const Kedgepb__Vitals *vitals)
 {
-    for (size_t i = 0; i < said->n_certificates; i++) {
-        const Kedgepb__Certificate *certificate = said->certificates[i];
+    for (size_t i = 0; i < vitals->n_certificates; i++) {
+        const Kedgepb__Certificate *certificate = vitals->certificates[i];
         if (certificate->position == KEDGEPB__CERTIFICATE__POSITION__CA &&
             strcmp(certificate->subject, survey->new_ca) != 0) {
             add_line(survey, obstacles, "%s still trusts the CA %s. Copy its certificates to its host.", name,
@@ -117,25 +117,25 @@ static void check_only_ca(struct survey *survey, const char *name, const Kedgepb
 
 static void check_member(struct survey *survey, const struct init_member *member)
 {
-    const Kedgepb__Vitals *said = ask(survey, member);
-    if (said == NULL) {
+    const Kedgepb__Vitals *vitals = ask(survey, member);
+    if (vitals == NULL) {
         return;
     }
-    if (said->n_links >= survey->rotation->members->count) {
+    if (vitals->n_links >= survey->rotation->members->count) {
         add_line(survey, obstacles, "%s knows %zu members, but members/ has %zu. Write the missing ones with --add.",
-                 member->name, said->n_links + 1, survey->rotation->members->count);
+                 member->name, vitals->n_links + 1, survey->rotation->members->count);
     }
     if (survey->stage == INIT_STAGE_NONE) {
-        check_only_ca(survey, member->name, said);
+        check_only_ca(survey, member->name, vitals);
         return;
     }
-    if (!trusts_new_ca(survey, said)) {
+    if (!trusts_new_ca(survey, vitals)) {
         add_line(survey, obstacles, "%s does not trust the new CA yet. Copy its certificates to its host.",
                  member->name);
     }
-    for (size_t i = 0; survey->stage > INIT_STAGE_CLIENTS && i < said->n_old_ca_users; i++) {
-        if (strcmp(said->old_ca_users[i]->ca, survey->old_ca) == 0) {
-            check_user(survey, member->name, said->old_ca_users[i]);
+    for (size_t i = 0; survey->stage > INIT_STAGE_CLIENTS && i < vitals->n_old_ca_users; i++) {
+        if (strcmp(vitals->old_ca_users[i]->ca, survey->old_ca) == 0) {
+            check_user(survey, member->name, vitals->old_ca_users[i]);
         }
     }
 }

@@ -37,7 +37,7 @@ struct trace_export {
     struct client_call *call;
     struct loop_timer due, over;
     struct trace_export_counts counts;
-    uint64_t told_ms, finish_ms;
+    uint64_t logged_ms, finish_ms;
     bool unreachable; /* a connection attempt failed since the last successful export */
 };
 
@@ -100,11 +100,11 @@ static void send_message(struct trace_export *e, struct client_call *call, struc
 
 static void send_next(struct trace_export *e);
 
-static void tell_failure(struct trace_export *e, const char *text)
+static void log_failure(struct trace_export *e, const char *text)
 {
     uint64_t now = loop_now_ms(e->loop);
-    if (e->told_ms == 0 || now >= e->told_ms + QUIET_MS) {
-        e->told_ms = now;
+    if (e->logged_ms == 0 || now >= e->logged_ms + QUIET_MS) {
+        e->logged_ms = now;
         log_warn("failed to send spans to the collector", log_str("address", e->address), log_str("error", text),
                  log_uint("dropped", e->counts.dropped));
     }
@@ -122,7 +122,7 @@ static void ended(struct client_call *call, enum grpc_code code, const char *tex
         e->counts.sent += count;
     } else {
         e->counts.dropped += count;
-        tell_failure(e, text);
+        log_failure(e, text);
     }
     send_next(e);
     loop_again(e->loop);
@@ -206,7 +206,7 @@ static void read_variable(struct trace_export *e, enum trace_variable variable, 
     }
 }
 
-static void tell_about(struct trace_export *e, const struct trace_export_options *options)
+static void describe_resource(struct trace_export *e, const struct trace_export_options *options)
 {
     struct trace_pairs attributes;
     read_variable(e, TRACE_ATTRIBUTES, options->attributes, &attributes);
@@ -237,7 +237,7 @@ struct trace_export *trace_export_new(struct loop *loop, const struct trace_expo
                                           .owner = e};
     e->loop = loop;
     e->address = options->address;
-    tell_about(e, options);
+    describe_resource(e, options);
     e->client = client_new(loop, &client);
     e->due.fire = batch_due;
     e->over.fire = time_over;

@@ -63,7 +63,7 @@ static struct bytes of(ProtobufCBinaryData data)
     return bytes_of(data.data, data.len);
 }
 
-static void tell_range(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
+static void describe_range(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
 {
     const Etcdserverpb__RangeRequest *range = (const Etcdserverpb__RangeRequest *)message;
     trace_attribute_text(span, arena, "range_begin", of(range->key));
@@ -74,12 +74,12 @@ static void tell_range(const ProtobufCMessage *message, Otlp__Span *span, struct
     trace_attribute_yes(span, arena, "keys_only", range->keys_only);
 }
 
-static void tell_put(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
+static void describe_put(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
 {
     trace_attribute_text(span, arena, "key", of(((const Etcdserverpb__PutRequest *)message)->key));
 }
 
-static void tell_delete(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
+static void describe_delete(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
 {
     const Etcdserverpb__DeleteRangeRequest *request = (const Etcdserverpb__DeleteRangeRequest *)message;
     trace_attribute_text(span, arena, "range_begin", of(request->key));
@@ -111,7 +111,7 @@ static struct bytes first_operation(const Etcdserverpb__TxnRequest *txn, const c
     }
 }
 
-static void tell_txn(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
+static void describe_txn(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
 {
     const Etcdserverpb__TxnRequest *txn = (const Etcdserverpb__TxnRequest *)message;
     const char *type;
@@ -128,21 +128,21 @@ static void tell_txn(const ProtobufCMessage *message, Otlp__Span *span, struct a
     trace_attribute_yes(span, arena, "read_only", kv_txn_read_only(txn));
 }
 
-static void tell_compaction(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
+static void describe_compaction(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
 {
     const Etcdserverpb__CompactionRequest *request = (const Etcdserverpb__CompactionRequest *)message;
     trace_attribute_yes(span, arena, "is_physical", request->physical);
     trace_attribute_number(span, arena, "rev", request->revision);
 }
 
-static void tell_grant(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
+static void describe_grant(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
 {
     const Etcdserverpb__LeaseGrantRequest *request = (const Etcdserverpb__LeaseGrantRequest *)message;
     trace_attribute_number(span, arena, "id", request->id);
     trace_attribute_number(span, arena, "ttl", request->ttl);
 }
 
-static void tell_revoke(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
+static void describe_revoke(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
 {
     trace_attribute_number(span, arena, "id", ((const Etcdserverpb__LeaseRevokeRequest *)message)->id);
 }
@@ -152,20 +152,20 @@ bool trace_inside(const ProtobufCMessage *request, Otlp__Span *span, struct aren
     static const struct {
         const ProtobufCMessageDescriptor *request;
         const char *name;
-        void (*tell)(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena);
+        void (*describe)(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena);
     } kinds[] = {
-        {&etcdserverpb__range_request__descriptor, "range", tell_range},
-        {&etcdserverpb__put_request__descriptor, "put", tell_put},
-        {&etcdserverpb__delete_range_request__descriptor, "delete_range", tell_delete},
-        {&etcdserverpb__txn_request__descriptor, "txn", tell_txn},
-        {&etcdserverpb__compaction_request__descriptor, "compact", tell_compaction},
-        {&etcdserverpb__lease_grant_request__descriptor, "lease_grant", tell_grant},
-        {&etcdserverpb__lease_revoke_request__descriptor, "lease_revoke", tell_revoke},
+        {&etcdserverpb__range_request__descriptor, "range", describe_range},
+        {&etcdserverpb__put_request__descriptor, "put", describe_put},
+        {&etcdserverpb__delete_range_request__descriptor, "delete_range", describe_delete},
+        {&etcdserverpb__txn_request__descriptor, "txn", describe_txn},
+        {&etcdserverpb__compaction_request__descriptor, "compact", describe_compaction},
+        {&etcdserverpb__lease_grant_request__descriptor, "lease_grant", describe_grant},
+        {&etcdserverpb__lease_revoke_request__descriptor, "lease_revoke", describe_revoke},
     };
     for (size_t i = 0; request != NULL && i < sizeof kinds / sizeof kinds[0]; i++) {
         if (request->descriptor == kinds[i].request) {
             span->name = (char *)(uintptr_t)kinds[i].name;
-            kinds[i].tell(request, span, arena);
+            kinds[i].describe(request, span, arena);
             return true;
         }
     }

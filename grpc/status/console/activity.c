@@ -14,9 +14,10 @@ static const Kedgepb__Event *take_newest(const Kedgepb__Overview *o, size_t *at,
 {
     const Kedgepb__Event *newest = NULL;
     for (size_t i = 0; i < o->n_members; i++) {
-        const Kedgepb__Vitals *said = o->members[i]->said;
-        if (said != NULL && at[i] < said->n_events && (newest == NULL || said->events[at[i]]->time > newest->time)) {
-            newest = said->events[at[i]];
+        const Kedgepb__Vitals *vitals = o->members[i]->said;
+        if (vitals != NULL && at[i] < vitals->n_events &&
+            (newest == NULL || vitals->events[at[i]]->time > newest->time)) {
+            newest = vitals->events[at[i]];
             *member = i;
         }
     }

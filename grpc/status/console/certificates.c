@@ -102,9 +102,9 @@ void section_certificates(struct page *p)
     }
     struct row *rows = arena_zalloc(p->arena, (most + 1) * sizeof *rows);
     for (size_t i = 0; i < o->n_members; i++) {
-        const Kedgepb__Vitals *said = o->members[i]->said;
-        for (size_t c = 0; said != NULL && c < said->n_certificates; c++) {
-            count = add(p, rows, count, o->members[i], said->certificates[c]);
+        const Kedgepb__Vitals *vitals = o->members[i]->said;
+        for (size_t c = 0; vitals != NULL && c < vitals->n_certificates; c++) {
+            count = add(p, rows, count, o->members[i], vitals->certificates[c]);
         }
     }
     qsort(rows, count, sizeof *rows, by_expiry);

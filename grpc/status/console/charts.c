@@ -24,11 +24,11 @@ static double microseconds(uint32_t us, uint32_t ms)
 }
 
 /* The mean of `count` seconds, the last of which ended `back` seconds ago. A second without work has no latency. */
-static double mean_of(const Kedgepb__Vitals *said, enum measure measure, size_t back, size_t count)
+static double mean_of(const Kedgepb__Vitals *vitals, enum measure measure, size_t back, size_t count)
 {
     double sum = 0, weights = 0;
-    for (size_t i = back; i < back + count && i < said->n_seconds; i++) {
-        const Kedgepb__Second *s = said->seconds[said->n_seconds - 1 - i];
+    for (size_t i = back; i < back + count && i < vitals->n_seconds; i++) {
+        const Kedgepb__Second *s = vitals->seconds[vitals->n_seconds - 1 - i];
         const double sync_us = microseconds(s->sync_us, s->sync_ms);
         const double weight = measure == WRITES          ? 1
                               : measure == WRITE_LATENCY ? s->writes
@@ -119,9 +119,9 @@ static void print_chart(struct page *p, enum measure measure, const char *id, co
     const size_t each = window_s / POINTS;
     double peak = NO_VALUE;
     for (size_t m = 0; m < o->n_members; m++) {
-        const Kedgepb__Vitals *said = vitals_of(o->members[m]);
-        for (size_t i = 0; i < POINTS && said != NULL; i++) {
-            const double value = series[m].points[i] = mean_of(said, measure, (POINTS - 1 - i) * each, each);
+        const Kedgepb__Vitals *vitals = vitals_of(o->members[m]);
+        for (size_t i = 0; i < POINTS && vitals != NULL; i++) {
+            const double value = series[m].points[i] = mean_of(vitals, measure, (POINTS - 1 - i) * each, each);
             series[m].has_points |= value >= 0;
             peak = value > peak ? value : peak;
         }
@@ -155,8 +155,8 @@ void section_charts(struct page *p)
 {
     size_t known_s = 0;
     for (size_t m = 0; m < p->overview->n_members; m++) {
-        const Kedgepb__Vitals *said = vitals_of(p->overview->members[m]);
-        known_s = said != NULL && said->n_seconds > known_s ? said->n_seconds : known_s;
+        const Kedgepb__Vitals *vitals = vitals_of(p->overview->members[m]);
+        known_s = vitals != NULL && vitals->n_seconds > known_s ? vitals->n_seconds : known_s;
     }
     /* The window grows with the history, so that the lines of a young cluster are not squeezed against the edge. */
     const size_t window_s = known_s < 90 ? 60 : known_s < 200 ? 120 : known_s < 400 ? 300 : 600;

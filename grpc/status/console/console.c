@@ -46,8 +46,8 @@ static const char *cluster_name(struct page *p)
 {
     const char *name = p->own->cluster_name;
     for (size_t i = 0; i < p->overview->n_members && *name == '\0'; i++) {
-        const Kedgepb__Vitals *said = vitals_of(p->overview->members[i]);
-        name = said == NULL ? "" : said->cluster_name;
+        const Kedgepb__Vitals *vitals = vitals_of(p->overview->members[i]);
+        name = vitals == NULL ? "" : vitals->cluster_name;
     }
     return *name != '\0' ? text_name(p, name) : arena_printf(p->arena, "Cluster %" PRIx64, p->own->cluster_id);
 }
@@ -60,7 +60,7 @@ static void find_members(struct page *p)
     p->own = &nothing;
     for (size_t i = 0; i < o->n_members; i++) {
         const Kedgepb__MemberOverview *m = o->members[i];
-        members[i] = (struct diagnosis_member){.id = m->id, .name = m->name, .learner = m->learner, .said = m->said};
+        members[i] = (struct diagnosis_member){.id = m->id, .name = m->name, .learner = m->learner, .vitals = m->said};
         p->own = vitals_of(m) != NULL && strcmp(m->name, o->asked) == 0 ? m->said : p->own;
     }
     const uint64_t leader = diagnosis_leader(members, o->n_members);

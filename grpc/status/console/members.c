@@ -7,9 +7,9 @@
 static bool is_restarting(const struct page *p, uint64_t id)
 {
     for (size_t i = 0; i < p->overview->n_members; i++) {
-        const Kedgepb__Vitals *said = p->overview->members[i]->said;
-        for (size_t l = 0; said != NULL && l < said->n_links; l++) {
-            if (said->links[l]->to == id && said->links[l]->restarting) {
+        const Kedgepb__Vitals *vitals = p->overview->members[i]->said;
+        for (size_t l = 0; vitals != NULL && l < vitals->n_links; l++) {
+            if (vitals->links[l]->to == id && vitals->links[l]->restarting) {
                 return true;
             }
         }
@@ -62,14 +62,14 @@ static void print_pace(struct page *p, const char *label, const Kedgepb__Pace *p
     }
 }
 
-static void print_integrity(struct page *p, const Kedgepb__Vitals *said)
+static void print_integrity(struct page *p, const Kedgepb__Vitals *vitals)
 {
     struct arena *a = p->arena;
-    const Kedgepb__Scrub *scrub = said->integrity->scrub;
-    const Kedgepb__Repair *repair = said->integrity->repair;
-    const bool corrupt = *said->integrity->corruption != '\0';
+    const Kedgepb__Scrub *scrub = vitals->integrity->scrub;
+    const Kedgepb__Repair *repair = vitals->integrity->repair;
+    const bool corrupt = *vitals->integrity->corruption != '\0';
     if (corrupt) {
-        html(p, "<p class=\"remark\">Corrupt and not repaired: %s</p>", said->integrity->corruption);
+        html(p, "<p class=\"remark\">Corrupt and not repaired: %s</p>", vitals->integrity->corruption);
     }
     if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__CORRUPT && corrupt) {
         html(p, "<p class=\"remark\">%s</p>", scrub->action);
@@ -79,34 +79,34 @@ static void print_integrity(struct page *p, const Kedgepb__Vitals *said)
         html(p, "<p class=\"remark\">Scrub in progress: %s of %s</p>", human_bytes(a, scrub->checked_bytes),
              human_bytes(a, scrub->total_bytes));
     }
-    if (repair != NULL && repair->time > said->wall_ms / 1000 - REPAIR_SHOWN_S) {
+    if (repair != NULL && repair->time > vitals->wall_ms / 1000 - REPAIR_SHOWN_S) {
         html(p, "<p class=\"remark\">Repair (%s) %s at %s. Cause: %s</p>", repair->kind, repair->state,
              human_time(a, repair->time), repair->cause);
-        if (*repair->directory != '\0' && said->integrity->damaged_bytes > 0) {
+        if (*repair->directory != '\0' && vitals->integrity->damaged_bytes > 0) {
             html(p, "<p class=\"remark\">The damaged files are in %s</p>", repair->directory);
         }
     }
 }
 
-static void print_vitals(struct page *p, const Kedgepb__Vitals *said, uint64_t newest)
+static void print_vitals(struct page *p, const Kedgepb__Vitals *vitals, uint64_t newest)
 {
     struct arena *a = p->arena;
     html(p, "<dl>");
-    print_fact(p, "Lag", text_count(p, newest - said->applied), newest - said->applied == 1 ? "entry" : "entries");
-    print_pace(p, "Disk sync", said->syncs);
-    print_pace(p, "Write", said->writes);
-    print_fact(p, "Size", human_bytes(a, said->size),
-               said->quota == 0 ? "no quota" : arena_printf(a, "of %s", human_bytes(a, said->quota)));
+    print_fact(p, "Lag", text_count(p, newest - vitals->applied), newest - vitals->applied == 1 ? "entry" : "entries");
+    print_pace(p, "Disk sync", vitals->syncs);
+    print_pace(p, "Write", vitals->writes);
+    print_fact(p, "Size", human_bytes(a, vitals->size),
+               vitals->quota == 0 ? "no quota" : arena_printf(a, "of %s", human_bytes(a, vitals->quota)));
     html(p, "</dl>");
-    if (said->integrity != NULL) {
-        print_integrity(p, said);
+    if (vitals->integrity != NULL) {
+        print_integrity(p, vitals);
     }
 }
 
 /* The commit, which follows the version in parentheses, is left to the tooltip. */
-static void print_program(struct page *p, const Kedgepb__Vitals *said)
+static void print_program(struct page *p, const Kedgepb__Vitals *vitals)
 {
-    const char *program = text_name(p, said->program), *version = text_name(p, said->version);
+    const char *program = text_name(p, vitals->program), *version = text_name(p, vitals->version);
     if (*program == '\0') {
         html(p, "<span>etcd %s</span>", version);
         return;
@@ -117,20 +117,20 @@ static void print_program(struct page *p, const Kedgepb__Vitals *said)
 
 static void print_card(struct page *p, const Kedgepb__MemberOverview *m, uint64_t newest)
 {
-    const Kedgepb__Vitals *said = vitals_of(m);
+    const Kedgepb__Vitals *vitals = vitals_of(m);
     const char *word;
     const enum state state = member_state(p, m, &word);
     html(p, "\n<section class=\"member %s\"><header><h3 title=\"ID %s\">%s</h3>", state_class(state),
          arena_printf(p->arena, "%" PRIx64, m->id), text_member(p, m));
     html(p, "<span class=\"role%s\">%s", m == p->leader ? " leader" : "", role_of(p, m));
-    if (m == p->leader && said != NULL && said->leader_ms > 0) {
-        html(p, " for %s", human_ms(p->arena, said->leader_ms));
+    if (m == p->leader && vitals != NULL && vitals->leader_ms > 0) {
+        html(p, " for %s", human_ms(p->arena, vitals->leader_ms));
     }
     html(p, "</span>");
     html_badge(p, state, word);
     html(p, "</header>");
-    if (said != NULL) {
-        print_vitals(p, said, newest);
+    if (vitals != NULL) {
+        print_vitals(p, vitals, newest);
     } else {
         html(p, "<p class=\"absent\">%s</p>",
              m->said != NULL    ? "It responds, but reports no figures."
@@ -149,8 +149,8 @@ void section_members(struct page *p)
     const Kedgepb__Overview *o = p->overview;
     uint64_t newest = 0;
     for (size_t i = 0; i < o->n_members; i++) {
-        const Kedgepb__Vitals *said = vitals_of(o->members[i]);
-        newest = said != NULL && said->applied > newest ? said->applied : newest;
+        const Kedgepb__Vitals *vitals = vitals_of(o->members[i]);
+        newest = vitals != NULL && vitals->applied > newest ? vitals->applied : newest;
     }
     html(p, "<div class=\"members\" id=\"members\">");
     for (size_t i = 0; i < o->n_members; i++) {

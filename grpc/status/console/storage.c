@@ -8,8 +8,10 @@ static const Kedgepb__MemberOverview *fullest_member(const struct page *p)
     const Kedgepb__MemberOverview *fullest = NULL;
     double most = -1;
     for (size_t i = 0; i < p->overview->n_members; i++) {
-        const Kedgepb__Vitals *said = vitals_of(p->overview->members[i]);
-        const double share = said == NULL ? -1 : said->quota == 0 ? 0 : (double)said->size / (double)said->quota;
+        const Kedgepb__Vitals *vitals = vitals_of(p->overview->members[i]);
+        const double share = vitals == NULL       ? -1
+                             : vitals->quota == 0 ? 0
+                                                  : (double)vitals->size / (double)vitals->quota;
         if (share > most) {
             most = share;
             fullest = p->overview->members[i];
@@ -30,26 +32,26 @@ static bool has_quota_finding(const struct page *p, enum state *state)
     return false;
 }
 
-static void print_quota(struct page *p, const Kedgepb__Vitals *said)
+static void print_quota(struct page *p, const Kedgepb__Vitals *vitals)
 {
     struct arena *a = p->arena;
     enum state state = STATE_OK;
     const bool has_finding = has_quota_finding(p, &state);
     html(p, "<div class=\"quota %s\"><p><strong>%s</strong> ", has_finding ? state_class(state) : "",
-         human_bytes(a, said->size));
-    if (said->quota == 0) {
+         human_bytes(a, vitals->size));
+    if (vitals->quota == 0) {
         html(p, "with no quota</p>");
     } else {
-        const double share = (double)said->size / (double)said->quota;
-        html(p, "of the %s quota<span>%s%%</span></p>", human_bytes(a, said->quota), human_number(a, 100 * share));
+        const double share = (double)vitals->size / (double)vitals->quota;
+        html(p, "of the %s quota<span>%s%%</span></p>", human_bytes(a, vitals->quota), human_number(a, 100 * share));
         html_bar(p, share);
     }
-    html(p, "<p class=\"muted\">%s in use", human_bytes(a, said->in_use));
-    if (said->compact_revision > 0) {
-        html(p, " · compacted up to revision %s", text_count(p, (uint64_t)said->compact_revision));
+    html(p, "<p class=\"muted\">%s in use", human_bytes(a, vitals->in_use));
+    if (vitals->compact_revision > 0) {
+        html(p, " · compacted up to revision %s", text_count(p, (uint64_t)vitals->compact_revision));
     }
-    if (has_finding && said->flood != NULL && said->flood->full_in_s > 0) {
-        html(p, " · full in about %s at this rate", human_ms(a, said->flood->full_in_s * 1000));
+    if (has_finding && vitals->flood != NULL && vitals->flood->full_in_s > 0) {
+        html(p, " · full in about %s at this rate", human_ms(a, vitals->flood->full_in_s * 1000));
     }
     html(p, "</p></div>");
 }

@@ -68,12 +68,12 @@ void section_figures(struct page *p)
     size_t responding = 0, voters = 0;
     double writes_per_s = 0, write_ms = 0;
     for (size_t i = 0; i < o->n_members; i++) {
-        const Kedgepb__Vitals *said = o->members[i]->said;
-        responding += said != NULL;
+        const Kedgepb__Vitals *vitals = o->members[i]->said;
+        responding += vitals != NULL;
         voters += !o->members[i]->learner;
-        if (said != NULL && said->writes != NULL) {
-            writes_per_s += said->writes->per_s;
-            write_ms += said->writes->per_s * said->writes->ms;
+        if (vitals != NULL && vitals->writes != NULL) {
+            writes_per_s += vitals->writes->per_s;
+            write_ms += vitals->writes->per_s * vitals->writes->ms;
         }
     }
     html(p, "<dl class=\"figures\" id=\"figures\">");

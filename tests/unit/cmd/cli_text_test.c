@@ -303,7 +303,7 @@ static const char *escaped(const char *text)
 /* groff warns of whatever it does not understand; where it isn't installed nothing is checked. */
 static void expect_no_warnings(const struct buffer *page)
 {
-    char said[512];
+    char printed[512];
     char path[] = "/tmp/kedge-man.XXXXXX";
     char command[128];
     int fd = mkstemp(path);
@@ -313,11 +313,11 @@ static void expect_no_warnings(const struct buffer *page)
     snprintf(command, sizeof command, "if command -v groff >/dev/null; then groff -man -ww -z %s 2>&1; fi", path);
     FILE *groff = popen(command, "r");
     assert_non_null(groff);
-    size_t len = fread(said, 1, sizeof said - 1, groff);
-    said[len] = '\0';
+    size_t len = fread(printed, 1, sizeof printed - 1, groff);
+    printed[len] = '\0';
     pclose(groff);
     unlink(path);
-    assert_string_equal(said, "");
+    assert_string_equal(printed, "");
 }
 
 static void test_manual_pages_have_every_command_and_flag(void **state)

@@ -341,7 +341,7 @@ static struct raft_position stored(const struct core_fixture *bed)
 static void test_an_etcd_readable_member_saves_the_checkpoint_of_a_downgrade_after_a_crash(void **state)
 {
     (void)state;
-    struct core_fixture bed = {.config = {.snapshot_count = 1000, .checkpoints_told = true}};
+    struct core_fixture bed = {.config = {.snapshot_count = 1000, .explicit_checkpoints = true}};
     settle(&bed);
     set_downgrade(&bed);
     core_fixture_advance(&bed, 10000);
@@ -365,7 +365,7 @@ static void expect_success(struct core_request *request, int error, ProtobufCMes
 static void test_an_etcd_readable_checkpoint_is_never_older_than_its_membership(void **state)
 {
     (void)state;
-    struct core_fixture bed = {.config = {.snapshot_count = 1, .checkpoints_told = true}};
+    struct core_fixture bed = {.config = {.snapshot_count = 1, .explicit_checkpoints = true}};
     struct core_request update = {.done = expect_success};
     char url[] = "http://127.0.0.1:1", *urls[] = {url};
     settle(&bed);

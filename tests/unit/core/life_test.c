@@ -20,25 +20,25 @@ static void test_it_publishes_itself_then_the_clusters_version_then_it_is_ready(
 {
     (void)state;
     struct core_fixture bed = {0};
-    unsigned told = 0, at_told = 0;
+    unsigned notified = 0, at_notified = 0;
     core_fixture_open(&bed);
-    core_on_ready(bed.core, note, &told);
+    core_on_ready(bed.core, note, &notified);
     while (!core_ready(bed.core)) {
         const struct kv_member *member = kv_member(bed.kv, core_member_id(bed.core));
         if (kv_cluster_version(bed.kv) != NULL) {
             assert_string_equal(member->name, "one");
             assert_int_equal(member->client_url_count, 1);
         }
-        at_told = told;
+        at_notified = notified;
         core_fixture_turn(&bed);
         bed.now_ms++;
         assert_in_range(bed.now_ms, 1000000, 1001000);
     }
-    assert_int_equal(at_told, 0);
-    assert_int_equal(told, 1);
+    assert_int_equal(at_notified, 0);
+    assert_int_equal(notified, 1);
     assert_string_equal(kv_cluster_version(bed.kv), "3.7.0");
     core_fixture_advance(&bed, 10000);
-    assert_int_equal(told, 1);
+    assert_int_equal(notified, 1);
     core_fixture_close(&bed);
 }
 

@@ -21,14 +21,14 @@ static Kedgepb__History *describe(unsigned slot, uint64_t history, bool restored
     for (unsigned i = 0; i < 3; i++) {
         members[i] = (struct kv_member){.id = i + 1, .name = names[i], .peer_urls = &urls[i], .peer_url_count = 1};
     }
-    Kedgepb__History *said = takeover_describe_members(members, 3, restored, &arena);
-    said->id = history;
-    said->member_id = slot + 1;
-    said->name = names[slot];
-    said->standing->address = said->standing->addresses[slot];
-    said->standing->has_write_age = true;
-    said->standing->write_age_ms = write_age_ms;
-    return said;
+    Kedgepb__History *description = takeover_describe_members(members, 3, restored, &arena);
+    description->id = history;
+    description->member_id = slot + 1;
+    description->name = names[slot];
+    description->standing->address = description->standing->addresses[slot];
+    description->standing->has_write_age = true;
+    description->standing->write_age_ms = write_age_ms;
+    return description;
 }
 
 static Kedgepb__History *old(unsigned slot, int64_t write_age_ms)
@@ -38,16 +38,16 @@ static Kedgepb__History *old(unsigned slot, int64_t write_age_ms)
 
 static Kedgepb__History *restored(unsigned slot)
 {
-    Kedgepb__History *said = describe(slot, 10 + slot, true, COMMAND_AGE_MS);
-    said->standing->pending = said->standing->has_command_age = true;
-    said->standing->command_age_ms = COMMAND_AGE_MS;
-    return said;
+    Kedgepb__History *description = describe(slot, 10 + slot, true, COMMAND_AGE_MS);
+    description->standing->pending = description->standing->has_command_age = true;
+    description->standing->command_age_ms = COMMAND_AGE_MS;
+    return description;
 }
 
-static Kedgepb__History *serving(Kedgepb__History *said)
+static Kedgepb__History *serving(Kedgepb__History *description)
 {
-    said->has_leader = said->standing->has_quorum = true;
-    return said;
+    description->has_leader = description->standing->has_quorum = true;
+    return description;
 }
 
 static struct takeover_verdict decide(bool running, const Kedgepb__History *own, const Kedgepb__History *a,
@@ -166,7 +166,7 @@ static void test_of_two_pending_restores_one_gives_way_only_for_the_same_data(vo
     assert_int_equal(decide(true, restored(0), higher, NULL).outcome, TAKEOVER_JOIN);
     assert_int_equal(decide(true, restored(1), restored(0), NULL).outcome, TAKEOVER_JOIN);
     assert_int_equal(decide(true, restored(0), restored(1), NULL).outcome, TAKEOVER_DECLINE);
-    assert_string_equal(decide(false, old(2, BEFORE_MS), restored(1), restored(0)).restore->said->name, "m0");
+    assert_string_equal(decide(false, old(2, BEFORE_MS), restored(1), restored(0)).restore->description->name, "m0");
     assert_int_equal(decide(false, restored(1), other, NULL).objection, OBJECTION_OTHER_RESTORE);
     assert_int_equal(decide(false, old(2, BEFORE_MS), restored(1), other).objection, OBJECTION_OTHER_RESTORE);
 }

@@ -15,7 +15,7 @@ static void put(struct buffer *out, bool compressed, const char *message)
 }
 
 /* Reads `stream` in pieces of `step` bytes and tells the messages one after another, '|' behind each. */
-static void read_in_pieces(struct bytes stream, size_t step, struct buffer *told)
+static void read_in_pieces(struct bytes stream, size_t step, struct buffer *transcript)
 {
     struct frame_reader reader = {.limit = 100};
     for (size_t at = 0; at < stream.len; at += step) {
@@ -23,8 +23,8 @@ static void read_in_pieces(struct bytes stream, size_t step, struct buffer *told
         struct bytes in = bytes_of(stream.data + at, n), message;
         bool compressed;
         while (frame_read(&reader, &in, &message, &compressed) == FRAME_MESSAGE) {
-            buffer_append(told, message.data, message.len);
-            buffer_printf(told, compressed ? "+|" : "|");
+            buffer_append(transcript, message.data, message.len);
+            buffer_printf(transcript, compressed ? "+|" : "|");
         }
         assert_int_equal(in.len, 0);
     }
@@ -41,11 +41,11 @@ static void test_messages_are_the_same_however_the_bytes_are_cut(void **state)
     put(&stream, true, "packed");
     put(&stream, false, "end");
     for (size_t step = 1; step <= stream.len; step++) {
-        struct buffer told = {0};
-        read_in_pieces(buffer_bytes(&stream), step, &told);
-        buffer_append(&told, "", 1);
-        assert_string_equal((const char *)told.data, "hello||packed+|end|");
-        buffer_free(&told);
+        struct buffer transcript = {0};
+        read_in_pieces(buffer_bytes(&stream), step, &transcript);
+        buffer_append(&transcript, "", 1);
+        assert_string_equal((const char *)transcript.data, "hello||packed+|end|");
+        buffer_free(&transcript);
     }
     buffer_free(&stream);
 }

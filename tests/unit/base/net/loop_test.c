@@ -15,7 +15,7 @@
 
 struct fixture {
     struct loop loop;
-    struct buffer told;
+    struct buffer transcript;
     struct loop_timer timers[3];
     struct loop_hook hook;
     struct loop_flush flush;
@@ -34,14 +34,14 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    buffer_free(&fixture.told);
+    buffer_free(&fixture.transcript);
     loop_close(&fixture.loop);
     return 0;
 }
 
 static void fire(struct loop_timer *timer)
 {
-    buffer_printf(&fixture.told, "%d", (int)(timer - fixture.timers));
+    buffer_printf(&fixture.transcript, "%d", (int)(timer - fixture.timers));
 }
 
 static void test_timers_fire_in_order_and_stopped_ones_do_not(void **state)
@@ -54,11 +54,11 @@ static void test_timers_fire_in_order_and_stopped_ones_do_not(void **state)
     }
     loop_timer_stop(&f->loop, &f->timers[1]);
     loop_timer_stop(&f->loop, &f->timers[1]);
-    for (int i = 0; i < 100 && f->told.len < 2; i++) {
+    for (int i = 0; i < 100 && f->transcript.len < 2; i++) {
         loop_step(&f->loop, -1);
     }
-    assert_int_equal(f->told.len, 2);
-    assert_memory_equal(f->told.data, "20", 2);
+    assert_int_equal(f->transcript.len, 2);
+    assert_memory_equal(f->transcript.data, "20", 2);
     assert_true(clock_monotonic_ns() / 1000000 >= now + 30);
 }
 
@@ -128,7 +128,7 @@ static void test_other_threads_wake_the_loop(void **state)
 static void on_signal(uv_signal_t *handle, int signum)
 {
     struct fixture *f = handle->data;
-    buffer_printf(&f->told, "%d", signum == SIGUSR2);
+    buffer_printf(&f->transcript, "%d", signum == SIGUSR2);
     uv_close((uv_handle_t *)handle, NULL);
 }
 
@@ -144,11 +144,11 @@ static void test_libuvs_handles_run_on_the_loop(void **state)
     loop_uv_changed(&f->loop);
     loop_step(&f->loop, 0);
     raise(SIGUSR2);
-    for (int i = 0; i < 100 && f->told.len == 0; i++) {
+    for (int i = 0; i < 100 && f->transcript.len == 0; i++) {
         loop_step(&f->loop, 10);
     }
-    assert_int_equal(f->told.len, 1);
-    assert_int_equal(f->told.data[0], '1');
+    assert_int_equal(f->transcript.len, 1);
+    assert_int_equal(f->transcript.data[0], '1');
 }
 
 /* --- listening and dialing ---------------------------------------------------------------------------------------- */

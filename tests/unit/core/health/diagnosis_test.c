@@ -15,7 +15,7 @@ enum { COUNT = 3 };
 struct cluster {
     struct arena arena;
     struct diagnosis_member members[COUNT];
-    Kedgepb__Vitals said[COUNT];
+    Kedgepb__Vitals vitals[COUNT];
     Kedgepb__Pace writes, syncs;
     Kedgepb__Flood flood;
 };
@@ -28,20 +28,20 @@ static void begin(struct cluster *c)
     kedgepb__pace__init(&c->syncs);
     kedgepb__flood__init(&c->flood);
     for (size_t i = 0; i < COUNT; i++) {
-        Kedgepb__Vitals *said = &c->said[i];
-        kedgepb__vitals__init(said);
-        said->id = 10 + i;
-        said->version = "3.7.1";
-        said->leader = 11;
-        said->leader_ms = 100000;
-        said->applied = 70000;
-        said->quota = 2000000000;
-        said->size = 1000000;
-        said->wall_ms = 1798127012345;
-        said->writes = &c->writes;
-        said->syncs = &c->syncs;
-        said->flood = &c->flood;
-        c->members[i] = (struct diagnosis_member){.id = said->id, .name = names[i], .said = said};
+        Kedgepb__Vitals *vitals = &c->vitals[i];
+        kedgepb__vitals__init(vitals);
+        vitals->id = 10 + i;
+        vitals->version = "3.7.1";
+        vitals->leader = 11;
+        vitals->leader_ms = 100000;
+        vitals->applied = 70000;
+        vitals->quota = 2000000000;
+        vitals->size = 1000000;
+        vitals->wall_ms = 1798127012345;
+        vitals->writes = &c->writes;
+        vitals->syncs = &c->syncs;
+        vitals->flood = &c->flood;
+        c->members[i] = (struct diagnosis_member){.id = vitals->id, .name = names[i], .vitals = vitals};
     }
 }
 
@@ -66,17 +66,17 @@ static void test_what_is_wrong_has_a_sentence(void **state)
 
     alarm.member = 12;
     alarm.type = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
-    c.said[0].alarms = alarms;
-    c.said[0].n_alarms = 1;
+    c.vitals[0].alarms = alarms;
+    c.vitals[0].n_alarms = 1;
     check(&c, false, "Writes are rejected: c's data differs from the other members' (CORRUPT alarm).");
 
     alarm.type = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
-    c.said[0].alarms = alarms;
-    c.said[0].n_alarms = 1;
-    c.said[2].size = 1999000000;
+    c.vitals[0].alarms = alarms;
+    c.vitals[0].n_alarms = 1;
+    c.vitals[2].size = 1999000000;
     check(&c, false, "Writes are rejected: the database of c has reached its quota.");
 
-    c.said[1].size = 1700000000;
+    c.vitals[1].size = 1700000000;
     check(&c, false, "The database of b is close to its quota: 85% used.");
 
     c.flood.group = (ProtobufCBinaryData){.data = (uint8_t *)"/registry/x/", .len = 12};
@@ -91,20 +91,20 @@ static void test_what_is_wrong_has_a_sentence(void **state)
 
     Kedgepb__Pace slow = KEDGEPB__PACE__INIT;
     slow.ms = 500;
-    c.said[2].syncs = &slow;
+    c.vitals[2].syncs = &slow;
     c.writes.ms = 501;
     check(&c, false, "Writes take 501 ms: the disk of c takes 500 ms to sync.");
 
-    c.said[2].applied = 1000;
+    c.vitals[2].applied = 1000;
     check(&c, false, "c is thousands of entries behind the other members.");
 
-    c.said[0].leader_changes = 7;
+    c.vitals[0].leader_changes = 7;
     check(&c, false, "The leader changed 7 times in ten minutes.");
 
-    c.said[2].version = "3.6.0";
+    c.vitals[2].version = "3.6.0";
     check(&c, false, "An upgrade is in progress: c runs 3.6.0, but a runs 3.7.1.");
 
-    c.said[2].held_version = "3.6";
+    c.vitals[2].held_version = "3.6";
     check(&c, true, "Healthy; the cluster version is held at 3.6 until you run \"kedgectl migrate finish\".");
 }
 
@@ -117,10 +117,10 @@ static void test_an_election_is_no_slow_network(void **state)
     c.writes.ms = 1900;
     check(&c, false, "Writes take 1900 ms, but no disk is slow: check the network.");
     c.writes.ms = 1900;
-    c.said[0].leader_ms = c.said[2].leader_ms = 3000;
+    c.vitals[0].leader_ms = c.vitals[2].leader_ms = 3000;
     check(&c, true, "Healthy.");
     c.writes.waiting_ms = 1900;
-    c.members[1].said = NULL; /* it led */
+    c.members[1].vitals = NULL; /* it led */
     check(&c, false, "The cluster is available, but b is not answering.");
 }
 
@@ -129,9 +129,9 @@ static void test_health_may_lack_something(void **state)
     (void)state;
     struct cluster c;
     begin(&c);
-    c.said[0].last_backup = c.said[0].wall_ms / 1000 - 30 * 3600;
+    c.vitals[0].last_backup = c.vitals[0].wall_ms / 1000 - 30 * 3600;
     check(&c, true, "Healthy; the last backup is 30 hours old.");
-    c.said[0].last_backup = c.said[0].wall_ms / 1000 - 20 * 3600;
+    c.vitals[0].last_backup = c.vitals[0].wall_ms / 1000 - 20 * 3600;
     check(&c, true, "Healthy.");
 }
 
@@ -151,7 +151,7 @@ static void test_who_says_little_is_not_ill(void **state)
     (void)state;
     struct cluster c;
     begin(&c);
-    kedgepb__vitals__init(&c.said[0]);
+    kedgepb__vitals__init(&c.vitals[0]);
     check(&c, true, "Healthy.");
 }
 
@@ -166,7 +166,7 @@ static void test_names_are_escaped_or_hidden(void **state)
     check(&c, false, "Writes take 420 ms: 9000 writes per second go to a\\x1b[2J\\nNext: x/.");
 
     c.members[1].name = "b\r\033";
-    c.said[1].size = 1700000000;
+    c.vitals[1].size = 1700000000;
     check(&c, false, "The database of b\\r\\x1b is close to its quota: 85% used.");
 
     /* A caller who may not see the prefix still learns of the flood. */
@@ -178,7 +178,7 @@ static void test_names_are_escaped_or_hidden(void **state)
     Kedgepb__Flood named = c.flood;
     named.group = (ProtobufCBinaryData){.data = (uint8_t *)"/x/", .len = 3};
     named.writes_per_s = 8000;
-    c.said[1].flood = &named;
+    c.vitals[1].flood = &named;
     c.flood.writes_per_s = 9000;
     c.writes.ms = 420;
     check(&c, false, "Writes take 420 ms: 8000 writes per second go to /x/.");
@@ -193,18 +193,18 @@ static void test_repairs_and_corruption_are_named(void **state)
     begin(&c);
     integrity.repair = &repair;
     repair.state = "finished";
-    repair.time = c.said[2].wall_ms / 1000 - 3600;
-    c.said[2].integrity = &integrity;
+    repair.time = c.vitals[2].wall_ms / 1000 - 3600;
+    c.vitals[2].integrity = &integrity;
     check(&c, true, "Healthy; c was repaired in the last 24 hours.");
 
     repair.time -= 86400;
-    c.said[2].integrity = &integrity;
+    c.vitals[2].integrity = &integrity;
     check(&c, true, "Healthy.");
 
     integrity.corruption = "db: offset 8192: record checksum mismatch";
     integrity.action = "it waits for space";
     integrity.advice = "free some";
-    c.said[2].integrity = &integrity;
+    c.vitals[2].integrity = &integrity;
     const struct diagnosis waiting = diagnose(&c.arena, c.members, COUNT);
     assert_int_equal(waiting.severity, KEDGEPB__SEVERITY__CRITICAL);
     assert_string_equal(waiting.next, "c: it waits for space; free some; see \"When a scrub finds corruption\" in "

@@ -122,7 +122,7 @@ static void reset(size_t size)
     count = size;
     for (size_t i = 0; i < count; i++) {
         set_up_member(i);
-        members[i] = (struct diagnosis_member){.id = FIRST_ID + i, .name = names[i], .said = &m[i].vitals};
+        members[i] = (struct diagnosis_member){.id = FIRST_ID + i, .name = names[i], .vitals = &m[i].vitals};
     }
 }
 
@@ -143,7 +143,7 @@ static void isolate(size_t index, Kedgepb__Link__Cause cause)
 static void lose(size_t index, Kedgepb__Link__Cause cause)
 {
     isolate(index, cause);
-    members[index].said = NULL;
+    members[index].vitals = NULL;
 }
 
 static void lose_leader(uint64_t ms)
@@ -324,10 +324,10 @@ static const char *cause_connectivity(enum finding_kind kind)
         members[C].name = "";
         return "warning/c is not started yet";
     case FINDING_MEMBER_UNREACHABLE:
-        members[C].said = NULL;
+        members[C].vitals = NULL;
         return "warning/c c is not reachable from here";
     case FINDING_CLIENT_REFUSED:
-        members[C].said = NULL;
+        members[C].vitals = NULL;
         members[C].refused = "certificate has expired";
         return "warning/c c is running, but this client cannot connect: certificate has expired.";
     case FINDING_CLIENTS_LOCKED_OUT:
@@ -583,10 +583,10 @@ static void test_either_side_alone_reports_both_histories(void **state)
 {
     (void)state;
     split_histories();
-    members[A].said = members[B].said = NULL;
+    members[A].vitals = members[B].vitals = NULL;
     expect("history-conflict/critical/cba", "History 2 runs on b and a");
     split_histories();
-    members[C].said = NULL;
+    members[C].vitals = NULL;
     expect("history-conflict/critical/cba", "History 1 runs on c");
 }
 
@@ -656,12 +656,12 @@ static void test_nobody_is_told_to_start_a_running_member(void **state)
     expect("no-leader/critical/ab", "No leader for 9 s: a cannot connect to b because a peer certificate is refused.");
 
     members[C].learner = true;
-    members[C].said = members[B].said = NULL;
+    members[C].vitals = members[B].vitals = NULL;
     assert_false(advises_start());
     expect("member-unreachable/warning/bc", "The cluster is available");
 
     for (size_t i = 0; i < count; i++) {
-        members[i].said = NULL;
+        members[i].vitals = NULL;
         members[i].refused = "unknown CA";
     }
     expect("client-refused/critical/abc", "a, b and c are running");
@@ -755,7 +755,7 @@ static void test_a_joining_member_is_no_partition(void **state)
     (void)state;
     cut(A, C, CAUSE(UNKNOWN));
     members[C].name = "";
-    members[C].said = NULL;
+    members[C].vitals = NULL;
     expect("", "is joining the cluster.");
 
     cut(A, C, CAUSE(UNKNOWN));
@@ -803,8 +803,8 @@ static void test_a_restricted_viewer_sees_the_finding_without_the_bucket(void **
     (void)state;
     m[B].backups.destination = "s3://private";
     m[B].backups.destination_error = "no bucket named private";
-    members[B].said = vitals_without_names(&m[B].vitals, &arena);
-    assert_string_equal(members[B].said->backups->destination, "");
+    members[B].vitals = vitals_without_names(&m[B].vitals, &arena);
+    assert_string_equal(members[B].vitals->backups->destination, "");
     expect("backup-destination-unavailable/warning/b", "is unavailable on b: see the member's log.");
 }
 
@@ -872,7 +872,7 @@ static void test_gates(void **state)
     expect_gates(false, A, false, "c has corrupt data");
     members[C].learner = true;
     expect_gates(true, A, false, "2 of 2 members, and 1 would remain");
-    members[C].said = &m[A].vitals; /* both advertise the same client URL */
+    members[C].vitals = &m[A].vitals; /* both advertise the same client URL */
     expect_gates(false, A, false, "c is not answering");
     cut(A, C, CAUSE(NO_RESPONSE));
     expect_gates(true, B, false, "a and c are not all connected");

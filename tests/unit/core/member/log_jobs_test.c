@@ -25,7 +25,7 @@ struct bed {
     char story[256];
 };
 
-static void tell(struct log_jobs *log, const char *what)
+static void record_event(struct log_jobs *log, const char *what)
 {
     struct bed *bed = container_of(log, struct bed, log);
     size_t len = strlen(bed->story);
@@ -37,7 +37,7 @@ static void done(struct log_jobs *log, struct core_job *job)
     struct bed *bed = container_of(log, struct bed, log);
     char text[32];
     snprintf(text, sizeof text, job->error == 0 ? "%" PRIu64 : "%" PRIu64 "!", job->save.entries[0].index);
-    tell(log, text);
+    record_event(log, text);
     if (job->error == 0) {
         assert_int_equal(job->save.entries[0].index, bed->reported + 1);
         bed->reported++;
@@ -54,7 +54,7 @@ static void trouble(struct log_jobs *log, const char *what, const char *reason, 
 static void working(struct log_jobs *log, enum log_work work, bool begins)
 {
     if (work == LOG_SYNCING) {
-        tell(log, begins ? "sync" : "synced");
+        record_event(log, begins ? "sync" : "synced");
     }
 }
 

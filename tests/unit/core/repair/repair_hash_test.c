@@ -212,7 +212,7 @@ static const char *difference_finding(void)
         vitals->core = c.beds[i].core;
         vitals->env = &c.beds[i].env;
         vitals->program = "kedge";
-        members[i] = (struct diagnosis_member){.id = i + 1, .name = names[i], .said = vitals_tell(vitals, arena)};
+        members[i] = (struct diagnosis_member){.id = i + 1, .name = names[i], .vitals = vitals_report(vitals, arena)};
     }
     const struct diagnosis diagnosis = diagnose(arena, members, c.count);
     return !diagnosis.healthy && strstr(diagnosis.sentence, "The data of") != NULL ? diagnosis.sentence : "";

@@ -38,7 +38,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-struct told {
+struct observed {
     unsigned messages, ends;
     enum grpc_code code;
 };
@@ -46,21 +46,21 @@ struct told {
 static void on_message(struct client_call *call, struct bytes message)
 {
     (void)message;
-    ((struct told *)client_call_state(call))->messages++;
+    ((struct observed *)client_call_state(call))->messages++;
 }
 
 static void on_end(struct client_call *call, enum grpc_code code, const char *text)
 {
-    struct told *told = client_call_state(call);
+    struct observed *observed = client_call_state(call);
     (void)text;
-    told->ends++;
-    told->code = code;
+    observed->ends++;
+    observed->code = code;
 }
 
-static struct client_call *begin(struct bed *bed, const char *path, struct told *told)
+static struct client_call *begin(struct bed *bed, const char *path, struct observed *observed)
 {
     static const struct client_handler handler = {.on_message = on_message, .on_end = on_end};
-    return client_open(bed->client, path, &handler, &(struct client_call_options){.state = told});
+    return client_open(bed->client, path, &handler, &(struct client_call_options){.state = observed});
 }
 
 #define ANSWER ":status: 200\ncontent-type: application/grpc\n"
@@ -76,7 +76,7 @@ static void send_goaway(struct raw_http2 *server, uint32_t last)
 static void test_calls_go_on_beside_a_connection_that_is_to_end(void **state)
 {
     struct bed *bed = *state;
-    struct told watch = {0}, range = {0};
+    struct observed watch = {0}, range = {0};
     struct raw_http2 old, new;
     begin(bed, "/a/Watch", &watch);
     raw_http2_accept(&old, bed->listener, &bed->loop);
@@ -105,7 +105,7 @@ static void test_calls_go_on_beside_a_connection_that_is_to_end(void **state)
 static void test_a_client_may_go_while_a_connection_is_to_end(void **state)
 {
     struct bed *bed = *state;
-    struct told watch = {0};
+    struct observed watch = {0};
     struct raw_http2 old;
     begin(bed, "/a/Watch", &watch);
     raw_http2_accept(&old, bed->listener, &bed->loop);
@@ -123,7 +123,7 @@ static void test_a_client_may_go_while_a_connection_is_to_end(void **state)
 static void test_a_connection_is_replaced_before_it_runs_out_of_stream_ids(void **state)
 {
     struct bed *bed = *state;
-    struct told watch = {0}, range = {0};
+    struct observed watch = {0}, range = {0};
     struct raw_http2 old, new;
     begin(bed, "/a/Watch", &watch);
     raw_http2_accept(&old, bed->listener, &bed->loop);
@@ -155,10 +155,10 @@ static void test_a_held_call_returns_credit_only_for_what_it_has_delivered(void 
     static const struct client_handler handler = {.on_message = take_one, .on_end = on_end};
     static const char message[16000];
     struct bed *bed = *state;
-    struct told told = {0};
+    struct observed observed = {0};
     struct raw_http2 server;
     struct client_call *call =
-        client_open(bed->client, "/a/Snapshot", &handler, &(struct client_call_options){.state = &told});
+        client_open(bed->client, "/a/Snapshot", &handler, &(struct client_call_options){.state = &observed});
     raw_http2_accept(&server, bed->listener, &bed->loop);
     raw_http2_receive(&server, 20);
     raw_http2_frame(&server, NGHTTP2_SETTINGS, NGHTTP2_FLAG_ACK, 0, "", 0); /* so that the large window counts */
@@ -171,7 +171,7 @@ static void test_a_held_call_returns_credit_only_for_what_it_has_delivered(void 
     for (int i = 0; i < 9; i++) {
         client_hold(call, false);
     }
-    assert_int_equal(told.messages, 10);
+    assert_int_equal(observed.messages, 10);
     server.all = true;
     assert_null(strstr(raw_http2_receive(&server, 20), "WINDOW_UPDATE 1 "));
     client_cancel(call);

@@ -119,13 +119,13 @@ static void test_promotion_gives_the_full_ttl_and_the_extension(void **state)
 
 struct wait {
     struct lease_waiter waiter;
-    int told, error;
+    int notified, error;
 };
 
-static void told(struct lease_waiter *w, int error)
+static void notified(struct lease_waiter *w, int error)
 {
     struct wait *wait = container_of(w, struct wait, waiter);
-    wait->told++;
+    wait->notified++;
     wait->error = error;
 }
 
@@ -142,7 +142,7 @@ static void test_keepalive_of_an_expired_lease_waits_for_its_revoke(void **state
     (void)state;
     struct lease_table *t = table(0);
     int64_t seconds;
-    struct wait w = {.waiter.done = told}, v = {.waiter.done = told}, u = {.waiter.done = told};
+    struct wait w = {.waiter.done = notified}, v = {.waiter.done = notified}, u = {.waiter.done = notified};
     promote(t, 0, 0);
     lease_grant(t, 1, 10, 0, NULL);
     lease_grant(t, 2, 10, 0, NULL);
@@ -152,12 +152,12 @@ static void test_keepalive_of_an_expired_lease_waits_for_its_revoke(void **state
     assert_int_equal(lease_wait(t, 2, &v.waiter), 0);
     lease_unwait(&u.waiter);
     revoke(t, 1);
-    assert_int_equal(w.told, 1);
+    assert_int_equal(w.notified, 1);
     assert_int_equal(w.error, ERR_LEASE_NOT_FOUND);
-    assert_int_equal(u.told, 0);
+    assert_int_equal(u.notified, 0);
     assert_int_equal(lease_renew(t, 1, 10001, &seconds, NULL), ERR_LEASE_NOT_FOUND);
     lease_demote(t);
-    assert_int_equal(v.told, 1);
+    assert_int_equal(v.notified, 1);
     assert_int_equal(v.error, ERR_NOT_PRIMARY);
     lease_check(t, true);
     lease_table_free(t);

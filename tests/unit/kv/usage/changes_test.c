@@ -6,15 +6,15 @@
 
 #include <cmocka.h>
 
-struct told {
+struct observed {
     char text[512];
 };
 
-static void tell(void *arg, const struct kv_change *change)
+static void collect(void *arg, const struct kv_change *change)
 {
-    struct told *told = arg;
-    size_t len = strlen(told->text);
-    snprintf(told->text + len, sizeof told->text - len, "%.*s@%d%s ", (int)change->key.len,
+    struct observed *observed = arg;
+    size_t len = strlen(observed->text);
+    snprintf(observed->text + len, sizeof observed->text - len, "%.*s@%d%s ", (int)change->key.len,
              (const char *)change->key.data, (int)change->revision,
              change->version == 0   ? "-"
              : change->version == 1 ? "+"
@@ -23,16 +23,16 @@ static void tell(void *arg, const struct kv_change *change)
 
 static const char *changes(struct kv *kv, const char *key, const char *end, size_t budget)
 {
-    static struct told told;
+    static struct observed observed;
     struct kv_changes walk;
-    told.text[0] = '\0';
+    observed.text[0] = '\0';
     kv_changes_begin(&walk, bytes_str(key), bytes_str(end));
-    walk.each = tell;
-    walk.arg = &told;
+    walk.each = collect;
+    walk.arg = &observed;
     while (!kv_changes_step(kv, &walk, budget)) {
     }
     kv_changes_end(&walk);
-    return told.text;
+    return observed.text;
 }
 
 static void test_changes_of_keys_newest_first_whatever_the_budget(void **state)

@@ -21,7 +21,7 @@ struct model {
     int64_t start;
     size_t next; /* the next change to look at */
     bool in_fragment;
-    int64_t last_told;
+    int64_t last_delivered;
 };
 
 enum { STREAMS = 6, WATCHES = 40 };
@@ -87,7 +87,7 @@ static void check_event(struct world *w, struct model *m, const Mvccpb__Event *e
         assert_true(!m->prev_kv || old == NULL || c->rev - 1 < w->store.compacted);
     }
     m->next++;
-    m->last_told = c->rev;
+    m->last_delivered = c->rev;
     w->events++;
 }
 
@@ -126,7 +126,7 @@ static void check_response(struct world *w, int stream, const Response *r)
         if (r->compact_revision != 0) {
             assert_int_equal(r->header->revision, 0);
             assert_true(r->compact_revision <= w->store.compacted);
-            assert_true(r->compact_revision > m->start && r->compact_revision > m->last_told);
+            assert_true(r->compact_revision > m->start && r->compact_revision > m->last_delivered);
             w->compact_cancels++;
             m->ended = !m->given_up;
             m->buried = m->given_up; /* cancelled at its creation, and by the client before it knew */
@@ -140,7 +140,7 @@ static void check_response(struct world *w, int stream, const Response *r)
         return;
     }
     assert_true(r->header->revision >= r->events[r->n_events - 1]->kv->mod_revision);
-    assert_true(m->in_fragment || r->events[0]->kv->mod_revision > m->last_told);
+    assert_true(m->in_fragment || r->events[0]->kv->mod_revision > m->last_delivered);
     for (size_t i = 0; i < r->n_events; i++) {
         check_event(w, m, r->events[i]);
     }
@@ -148,7 +148,7 @@ static void check_response(struct world *w, int stream, const Response *r)
     assert_true(m->fragment || !r->fragment);
     if (!r->fragment) { /* ends between two revisions */
         const struct watch_change *c = due(&w->store, m);
-        assert_true(c == NULL || c->rev > m->last_told);
+        assert_true(c == NULL || c->rev > m->last_delivered);
     }
 }
 

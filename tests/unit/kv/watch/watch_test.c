@@ -419,10 +419,10 @@ static void test_slow_streams_lag_and_rejoin_without_loss(void **state)
     for (int i = 0; i < 200; i++) {
         watch_fixture_put(&store, "a", "x");
         buffer_printf(&expected, " %d", i + 2);
-        struct buffer news = {0};
-        watch_fixture_pull(h, fast, &news);
-        assert_true(news.len > 0);
-        buffer_free(&news);
+        struct buffer updates = {0};
+        watch_fixture_pull(h, fast, &updates);
+        assert_true(updates.len > 0);
+        buffer_free(&updates);
     }
     assert_int_equal(watch_stats(h).slow_watchers, 1);
     assert_true(watch_stats(h).held_bytes < 3000 + 2 * 2000 + 1000);

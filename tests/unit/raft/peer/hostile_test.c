@@ -43,7 +43,7 @@ static int dial(struct peer_fixture *bed)
     return loopback_connect(loopback_port(A->url));
 }
 
-static void say(int fd, const void *data, size_t len)
+static void send_bytes(int fd, const void *data, size_t len)
 {
     assert_int_equal(send(fd, data, len, MSG_NOSIGNAL), len);
 }
@@ -80,7 +80,7 @@ static char *hear(struct peer_fixture *bed, int fd, size_t *len)
 static void dialogue(struct peer_fixture *bed, const char *request, const char *expected)
 {
     int fd = dial(bed);
-    say(fd, request, strlen(request));
+    send_bytes(fd, request, strlen(request));
     char *got = hear(bed, fd, NULL);
     assert_string_equal(got, expected);
     free(got);
@@ -137,7 +137,7 @@ static int open_stream(struct peer_fixture *bed, const char *kind)
     char request[512];
     int fd = dial(bed);
     snprintf(request, sizeof request, "GET /raft/stream/%s/9 HTTP/1.1\r\n" GOOD "X-Raft-To: 1\r\n\r\n", kind);
-    say(fd, request, strlen(request));
+    send_bytes(fd, request, strlen(request));
     char *got = hear(bed, fd, NULL);
     assert_string_equal(got, ESTABLISHED);
     free(got);
@@ -261,8 +261,8 @@ static void test_messages_that_make_no_sense_are_not_handed_on(void **state)
         char head[512];
         int fd = dial(bed);
         snprintf(head, sizeof head, "POST /raft HTTP/1.1\r\n" GOOD "Content-Length: %zu\r\n\r\n", bad[i].len);
-        say(fd, head, strlen(head));
-        say(fd, bad[i].bytes, bad[i].len);
+        send_bytes(fd, head, strlen(head));
+        send_bytes(fd, bad[i].bytes, bad[i].len);
         char *got = hear(bed, fd, NULL);
         assert_non_null(strstr(got, "500 Internal Server Error"));
         free(got);
@@ -283,7 +283,7 @@ static void test_strangers_that_claim_many_ids_cost_a_bound(void **state)
                  "3.7.1\r\nX-Min-Cluster-Version: 3.0.0\r\nConnection: close\r\nContent-Length: "
                  "8\r\n\r\n\x08\x08\x10\x01\x18\x09\x20\x03",
                  0x100 + i);
-        say(fd, request, strlen(request));
+        send_bytes(fd, request, strlen(request));
         loop_step(&bed->loop, 1);
         loop_step(&bed->loop, 1);
         close(fd);
@@ -306,7 +306,7 @@ static void post_snapshot(struct peer_fixture *bed, const void *body, size_t len
     char head[512];
     int fd = dial(bed);
     snprintf(head, sizeof head, "POST /raft/snapshot HTTP/1.1\r\n" GOOD "Content-Length: %zu\r\n\r\n", claimed);
-    say(fd, head, strlen(head));
+    send_bytes(fd, head, strlen(head));
     for (size_t i = 0; i < len; i++) { /* byte by byte */
         if (send(fd, (const char *)body + i, 1, MSG_NOSIGNAL) != 1) {
             break;
@@ -363,7 +363,7 @@ static void test_a_chunked_snapshot_with_a_broken_frame_is_dropped(void **state)
     static const char start[] = "POST /raft/snapshot HTTP/1.1\r\n" GOOD
                                 "Transfer-Encoding: chunked\r\n\r\n1a\r\n" ENVELOPE "\r\n4\r\ndata\r\nzz\r\n";
     int fd = dial(bed);
-    say(fd, start, sizeof start - 1);
+    send_bytes(fd, start, sizeof start - 1);
     char *got = hear(bed, fd, NULL);
     assert_string_equal(got, "EOF");
     free(got);
@@ -487,8 +487,8 @@ static void test_a_stream_that_falls_silent_is_dialled_again(void **state)
     struct port port = open_port();
     peer_add(A->transport, 9, port.url);
     int first = accept_one(bed, &port), second = accept_one(bed, &port);
-    say(first, OPENED, strlen(OPENED));
-    say(second, OPENED, strlen(OPENED));
+    send_bytes(first, OPENED, strlen(OPENED));
+    send_bytes(second, OPENED, strlen(OPENED));
     assert_true(peer_fixture_until(bed, 1000, peer_active_since_ms(A->transport, 9) != 0));
     uint64_t began = clock_monotonic_ns();
     assert_true(peer_fixture_until(bed, 7000, peer_active_since_ms(A->transport, 9) == 0));
@@ -506,7 +506,7 @@ static void test_a_flood_of_a_stream_is_taken_in_the_order_it_came(void **state)
     struct port port = open_port();
     peer_add(A->transport, 9, port.url);
     int fd = accept_one(bed, &port);
-    say(fd, OPENED, strlen(OPENED));
+    send_bytes(fd, OPENED, strlen(OPENED));
     struct buffer flood = {0};
     for (int i = 0; i < 20000; i++) {
         static const char chunk[] = "12\r\n\0\0\0\0\0\0\0\x0a\x08\x08\x10\x01\x18\x09\x20\x03\x40\x05\r\n";

@@ -143,7 +143,7 @@ static void expect(struct fixture *f, const char *text)
     free(got);
 }
 
-static void say(struct fixture *f, const char *text)
+static void send_text(struct fixture *f, const char *text)
 {
     assert_int_equal(send(f->fd, text, strlen(text), MSG_NOSIGNAL), strlen(text));
     run(f, 20);
@@ -175,7 +175,7 @@ static void test_a_connection_is_used_again(void **state)
     start(f);
     accept_one(f);
     expect(f, GET);
-    say(f, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nX-Own: a b\r\n\r\nhello");
+    send_text(f, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nX-Own: a b\r\n\r\nhello");
     assert_answered(f, 200, "hello");
     assert_true(bytes_equal(http1_client_header(&f->client, "x-own"), bytes_str("a b")));
     f->ask.method = "POST";
@@ -183,7 +183,7 @@ static void test_a_connection_is_used_again(void **state)
     f->ask.headers = bytes_str("A: b\r\n");
     start(f);
     expect(f, "POST /x HTTP/1.1\r\nHost: h\r\nA: b\r\nContent-Length: 4\r\n\r\ndata");
-    say(f, "HTTP/1.1 204 No Content\r\n\r\n");
+    send_text(f, "HTTP/1.1 204 No Content\r\n\r\n");
     assert_answered(f, 204, "");
 }
 
@@ -193,13 +193,13 @@ static void test_a_kept_connection_that_is_closed_meanwhile_costs_nothing(void *
     start(f);
     accept_one(f);
     expect(f, GET);
-    say(f, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
+    send_text(f, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
     assert_answered(f, 200, "");
     start(f);
     expect(f, GET);
     accept_one(f); /* closes the first without a byte of an answer */
     expect(f, GET);
-    say(f, "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nx");
+    send_text(f, "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nx");
     assert_answered(f, 200, "x");
 }
 
@@ -209,7 +209,7 @@ static void test_a_request_that_the_server_may_have_acted_on_is_not_repeated(voi
     start(f);
     accept_one(f);
     expect(f, GET);
-    say(f, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
+    send_text(f, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
     assert_answered(f, 200, "");
     f->ask.at_most_once = true;
     start(f);
@@ -281,7 +281,7 @@ static void test_answers_that_make_no_sense_are_failures(void **state)
         start(f);
         accept_one(f);
         expect(f, GET);
-        say(f, answers[i]);
+        send_text(f, answers[i]);
         assert_int_equal(f->done, 1);
         assert_true(f->failed);
     }
@@ -339,7 +339,7 @@ static void test_a_pause_of_this_process_is_no_silence(void **state)
     f->loop.now_ns = clock_monotonic_ns();
     f->client.idle_timer.fire(&f->client.idle_timer); /* as if it had come before the bytes */
     assert_int_equal(f->done, 0);
-    say(f, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok");
+    send_text(f, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok");
     assert_answered(f, 200, "ok");
 }
 
@@ -351,8 +351,8 @@ static void test_a_body_that_is_not_wanted_now_waits(void **state)
     start(f);
     accept_one(f);
     expect(f, GET);
-    say(f, "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhello");
-    say(f, "world");
+    send_text(f, "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhello");
+    send_text(f, "world");
     assert_int_equal(f->body.len, 5);
     run(f, 700); /* longer than the time without a byte */
     assert_int_equal(f->done, 0);
@@ -378,7 +378,7 @@ static void test_a_streamed_body_waits_for_its_source(void **state)
     f->starving = false;
     http1_client_more(&f->client);
     expect(f, "000003\r\nbbb\r\n0\r\n\r\n");
-    say(f, "HTTP/1.1 204 No Content\r\n\r\n");
+    send_text(f, "HTTP/1.1 204 No Content\r\n\r\n");
     assert_answered(f, 204, "");
 }
 
@@ -392,7 +392,7 @@ static void test_an_answer_before_the_body_is_sent_ends_it(void **state)
     start(f);
     accept_one(f);
     run(f, 50);
-    say(f, "HTTP/1.1 412 Precondition Failed\r\nContent-Length: 2\r\n\r\nno");
+    send_text(f, "HTTP/1.1 412 Precondition Failed\r\nContent-Length: 2\r\n\r\nno");
     assert_answered(f, 412, "no");
     assert_true(f->to_send > 0);
     assert_null(f->client.connection); /* nobody could use it again */
@@ -405,7 +405,7 @@ static void test_a_client_may_be_closed_in_its_callbacks(void **state)
     start(f);
     accept_one(f);
     expect(f, GET);
-    say(f, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello");
+    send_text(f, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello");
     assert_int_equal(f->heads, 1);
     assert_int_equal(f->done, 0);
     assert_int_equal(f->body.len, 0);
@@ -413,7 +413,7 @@ static void test_a_client_may_be_closed_in_its_callbacks(void **state)
     start(f);
     accept_one(f);
     expect(f, GET);
-    say(f, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello");
+    send_text(f, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello");
     assert_answered(f, 200, "hello");
 }
 
@@ -434,13 +434,13 @@ static void test_a_proxy_is_asked_for_a_way(void **state)
 {
     struct fixture *f = *state;
     ask_a_proxy(f);
-    say(f, "HTTP/1.1 200 Connection established\r\nVia: x\r\n\r\n");
+    send_text(f, "HTTP/1.1 200 Connection established\r\nVia: x\r\n\r\n");
     expect(f, GET);
-    say(f, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok");
+    send_text(f, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok");
     assert_answered(f, 200, "ok");
     start(f); /* the way is kept */
     expect(f, GET);
-    say(f, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
+    send_text(f, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
     assert_answered(f, 200, "");
 }
 
@@ -455,7 +455,7 @@ static void test_a_proxy_that_refuses_is_a_failure(void **state)
     struct fixture *f = *state;
     for (size_t i = 0; i < sizeof answers / sizeof answers[0]; i++) {
         ask_a_proxy(f);
-        say(f, answers[i][0]);
+        send_text(f, answers[i][0]);
         assert_int_equal(f->done, 1);
         assert_memory_equal(f->failure, answers[i][1], strlen(answers[i][1]));
     }

@@ -147,7 +147,7 @@ static char *receive(struct fixture *f, int quiet_ms)
     return (char *)got.data;
 }
 
-static void say(struct fixture *f, const char *text)
+static void send_text(struct fixture *f, const char *text)
 {
     assert_int_equal(send(f->fd, text, strlen(text), MSG_NOSIGNAL), strlen(text));
 }
@@ -161,7 +161,7 @@ static void expect_within(struct fixture *f, const char *expected, int quiet_ms)
 
 static void dialogue(void **state, const char *request, const char *answer)
 {
-    say(*state, request);
+    send_text(*state, request);
     expect_within(*state, answer, 20);
 }
 
@@ -257,9 +257,9 @@ static void test_not_found_is_gos(void **state)
 static void test_expect_continue(void **state)
 {
     struct fixture *f = *state;
-    say(f, "POST /p HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n");
+    send_text(f, "POST /p HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n");
     expect_within(f, "HTTP/1.1 100 Continue\r\n\r\n", 20);
-    say(f, "ab");
+    send_text(f, "ab");
     expect_within(f, OK "Content-Length: 26\r\n\r\nPOST /p q=, token= body=ab", 20);
 }
 
@@ -360,7 +360,7 @@ static void test_head_beyond_the_limit(void **state)
     line[1023] = '\n';
     line[1024] = 0;
     line[1] = ':';
-    say(f, "GET / HTTP/1.1\r\nHost: h\r\n");
+    send_text(f, "GET / HTTP/1.1\r\nHost: h\r\n");
     for (int i = 0; i < 40; i++) {
         send(f->fd, line, 1024, MSG_NOSIGNAL);
         loop_step(&f->loop, 0);
@@ -375,7 +375,7 @@ static void test_head_that_does_not_come(void **state)
 {
     struct fixture *f = *state;
     f->options.header_timeout_ms = 500;
-    say(f, "GET / HTTP/1.1\r\nHos");
+    send_text(f, "GET / HTTP/1.1\r\nHos");
     expect_within(f, "EOF", 2000);
 }
 
@@ -383,7 +383,7 @@ static void test_idle_connection_is_closed(void **state)
 {
     struct fixture *f = *state;
     f->options.idle_timeout_ms = 500;
-    say(f, "HEAD /1 HTTP/1.1\r\nHost: h\r\n\r\n");
+    send_text(f, "HEAD /1 HTTP/1.1\r\nHost: h\r\n\r\n");
     expect_within(f, OK "Content-Length: 24\r\n\r\nEOF", 2000);
 }
 
@@ -392,7 +392,7 @@ static void test_idle_connection_is_closed(void **state)
 static void test_chunked_answer(void **state)
 {
     struct fixture *f = *state;
-    say(f, "GET /stream HTTP/1.1\r\nHost: h\r\n\r\n");
+    send_text(f, "GET /stream HTTP/1.1\r\nHost: h\r\n\r\n");
     expect_within(f, "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n", 20);
     http1_stream_write(f->kept, bytes_str("{\"result\":1}\n"));
     expect_within(f, "d\r\n{\"result\":1}\n\r\n", 20);
@@ -404,7 +404,7 @@ static void test_chunked_answer(void **state)
 static void test_client_that_goes_away_aborts(void **state)
 {
     struct fixture *f = *state;
-    say(f, "GET /stream HTTP/1.1\r\nHost: h\r\n\r\n");
+    send_text(f, "GET /stream HTTP/1.1\r\nHost: h\r\n\r\n");
     free(receive(f, 20));
     shutdown(f->fd, SHUT_WR);
     for (int i = 0; i < 100 && f->aborts == 0; i++) {
@@ -416,7 +416,7 @@ static void test_client_that_goes_away_aborts(void **state)
 static void test_late_answer_after_half_close(void **state)
 {
     struct fixture *f = *state;
-    say(f, "GET /keep HTTP/1.1\r\nHost: h\r\n\r\n");
+    send_text(f, "GET /keep HTTP/1.1\r\nHost: h\r\n\r\n");
     shutdown(f->fd, SHUT_WR);
     expect_within(f, "", 20);
     assert_int_equal(f->aborts, 0);
@@ -427,7 +427,7 @@ static void test_late_answer_after_half_close(void **state)
 static void test_a_finite_stream_outlives_the_end_of_input(void **state)
 {
     struct fixture *f = *state;
-    say(f, "GET /stream HTTP/1.1\r\nHost: h\r\n\r\n");
+    send_text(f, "GET /stream HTTP/1.1\r\nHost: h\r\n\r\n");
     while (f->kept == NULL) {
         loop_step(&f->loop, 5);
     }
@@ -451,7 +451,7 @@ static void test_long_answer_outlives_the_end_of_input(void **state)
     struct fixture *f = *state;
     char *body = mem_zalloc(LONG + 1);
     memset(body, 'x', LONG);
-    say(f, "GET /keep HTTP/1.1\r\nHost: h\r\n\r\n");
+    send_text(f, "GET /keep HTTP/1.1\r\nHost: h\r\n\r\n");
     for (int i = 0; i < 100 && f->kept == NULL; i++) {
         loop_step(&f->loop, 5);
     }
@@ -472,7 +472,7 @@ static void test_slow_reader_is_told_and_costs_a_bound(void **state)
     struct fixture *f = *state;
     uint8_t piece[4096];
     memset(piece, 'p', sizeof piece);
-    say(f, "GET /stream HTTP/1.1\r\nHost: h\r\n\r\n");
+    send_text(f, "GET /stream HTTP/1.1\r\nHost: h\r\n\r\n");
     for (int i = 0; i < 20 && f->kept == NULL; i++) {
         loop_step(&f->loop, 5);
     }

@@ -29,19 +29,19 @@ static void test_messages_come_whole_however_they_are_cut(void **state)
     };
     for (size_t step = 1; step <= sizeof stream; step++) {
         struct websocket w = {0};
-        struct buffer told = {0};
+        struct buffer transcript = {0};
         enum websocket_frame frame;
         struct bytes content;
         for (size_t at = 0; at < sizeof stream; at += step) {
             size_t n = sizeof stream - at < step ? sizeof stream - at : step;
             websocket_feed(&w, bytes_of(stream + at, n));
             while (websocket_read(&w, &frame, &content)) {
-                buffer_printf(&told, "%d %.*s;", (int)frame, (int)content.len, (const char *)content.data);
+                buffer_printf(&transcript, "%d %.*s;", (int)frame, (int)content.len, (const char *)content.data);
             }
         }
-        buffer_append(&told, "", 1);
-        assert_string_equal((const char *)told.data, "9 ?;1 Hello;");
-        buffer_free(&told);
+        buffer_append(&transcript, "", 1);
+        assert_string_equal((const char *)transcript.data, "9 ?;1 Hello;");
+        buffer_free(&transcript);
         websocket_free(&w);
     }
 }

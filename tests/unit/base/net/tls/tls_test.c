@@ -230,7 +230,7 @@ static bool through(struct fixture *f, size_t bytes)
     return f->here.got.len == bytes && f->there.got.len == bytes;
 }
 
-static void say(struct fixture *f, size_t bytes)
+static void send_bytes(struct fixture *f, size_t bytes)
 {
     for (size_t i = 0; i < bytes; i++) {
         uint8_t byte = (uint8_t)(i * 31 + i / 251);
@@ -256,7 +256,7 @@ static void test_whatever_is_said_arrives(void **state)
     struct tls_options server = server_options(f), client = client_options(f, "client");
     serve(f, &server);
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
-        say(f, sizes[i]);
+        send_bytes(f, sizes[i]);
         call(f, &client, i % 2 == 0 ? "127.0.0.1" : "localhost");
         assert_true(through(f, sizes[i]));
         assert_memory_equal(f->here.got.data, f->there.got.data, sizes[i]);
@@ -307,7 +307,7 @@ static void test_all_kinds_of_keys_and_ciphers_are_spoken(void **state)
         server.suite_count = client.suite_count = all[i].suite != NULL;
         serve_anew(f, &server);
         call(f, &client, "localhost");
-        say(f, 1000);
+        send_bytes(f, 1000);
         if (!through(f, 1000)) {
             fail_msg("%s %d %s: \"%s\", \"%s\"", all[i].key, all[i].version, all[i].suite, f->rejected,
                      f->here.failure);
@@ -328,7 +328,7 @@ static void expect_refusal(struct fixture *f, const struct refusal *r)
 {
     struct tls_options client = client_options(f, r->client);
     call(f, &client, r->host == NULL ? "127.0.0.1" : r->host);
-    say(f, 1);
+    send_bytes(f, 1);
     run_until_closed(f);
     if (strstr(f->rejected, r->rejected) != f->rejected || strstr(f->here.failure, r->failure) != f->here.failure) {
         fail_msg("%s: \"%s\", \"%s\"", r->client, f->rejected, f->here.failure);
@@ -399,7 +399,7 @@ static void test_a_client_that_was_good_is_refused_when_it_no_longer_is(void **s
     serve(f, &server);
     for (int i = 0; i < 4; i++) {
         call(f, i < 2 ? &client : &brief, "localhost");
-        say(f, 10);
+        send_bytes(f, 10);
         assert_true(through(f, 10));
         hang_up(f);
     }
@@ -430,7 +430,7 @@ static void test_only_some_names_are_let_in(void **state)
     server.name_count = 2;
     serve(f, &server);
     call(f, &client, "localhost");
-    say(f, 10);
+    send_bytes(f, 10);
     assert_true(through(f, 10));
     hang_up(f);
     tls_free(f->server);
@@ -450,7 +450,7 @@ static void test_a_verified_client_is_known_by_its_common_name(void **state)
     struct tls_options server = server_options(f), client = client_options(f, "client"), nobody = client_options(f, "");
     serve(f, &server);
     call(f, &client, "localhost");
-    say(f, 10);
+    send_bytes(f, 10);
     assert_true(through(f, 10));
     struct bytes name = f->there.connection->common_name;
     assert_int_equal(name.len, 5);
@@ -461,7 +461,7 @@ static void test_a_verified_client_is_known_by_its_common_name(void **state)
     char *why = NULL;
     f->listener.tls = f->server = tls_new(&server, &why);
     call(f, &nobody, "localhost");
-    say(f, 10);
+    send_bytes(f, 10);
     assert_true(through(f, 10));
     assert_null(f->there.connection->common_name.data);
 }
@@ -474,7 +474,7 @@ static void test_a_name_with_a_nul_in_it_is_nobodys(void **state)
     struct tls_options server = server_options(f), client = client_options(f, "half");
     serve(f, &server);
     call(f, &client, "localhost");
-    say(f, 10);
+    send_bytes(f, 10);
     assert_true(through(f, 10));
     assert_non_null(f->there.connection->common_name.data);
     assert_int_equal(f->there.connection->common_name.len, 0);
@@ -488,7 +488,7 @@ static void test_files_that_change_are_used_and_broken_ones_are_not(void **state
     make(f, "server", (struct certificate_wish){.name = "server", .names = "DNS:renewed.test"});
     usleep(1100000);
     call(f, &client, "renewed.test");
-    say(f, 10);
+    send_bytes(f, 10);
     assert_true(through(f, 10));
     hang_up(f);
     certificate_save(&f->authority, f->folder, "other");
@@ -498,7 +498,7 @@ static void test_files_that_change_are_used_and_broken_ones_are_not(void **state
     assert_int_equal(rename(from, to), 0); /* a key that fits to no certificate */
     usleep(1100000);
     call(f, &client, "renewed.test");
-    say(f, 10);
+    send_bytes(f, 10);
     assert_true(through(f, 10));
 }
 
@@ -532,7 +532,7 @@ static void test_a_new_certificate_with_the_old_size_and_time_is_used(void **sta
     usleep(1100000);
     overwrite_pair(f, "DNS:renewed.test");
     call(f, &client, "renewed.test");
-    say(f, 10);
+    send_bytes(f, 10);
     assert_true(through(f, 10));
 }
 
@@ -609,7 +609,7 @@ static void test_rubbish_behind_a_good_record_ends_that_connection_alone(void **
     memset(rubbish, 0xff, sizeof rubbish);
     serve(f, &server);
     call(f, &client, "localhost");
-    say(f, 10);
+    send_bytes(f, 10);
     assert_true(through(f, 10));
     connection_read_pause(f->there.connection);
     buffer_append(&f->here.sent, "more", 4);
@@ -644,7 +644,7 @@ static bool broken_after(struct fixture *f, size_t bytes)
     size_t left = bytes;
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends), 0);
     f->here.connection = connection_new(&f->loop, ends[0], &protocol, &f->here);
-    say(f, 1);
+    send_bytes(f, 1);
     tls_start(f->client, f->here.connection, "localhost");
     connection_flush(f->here.connection);
     while (left > 0 && !(f->here.got.len > 0 && f->there.got.len > 0)) {
@@ -695,7 +695,7 @@ static void test_new_keys_amid_a_long_answer_lose_nothing(void **state)
     for (int i = 0; i < 10000 && SSL_connect(ssl) != 1; i++) {
         loop_step(&f->loop, 1);
     }
-    say(f, long_answer);
+    send_bytes(f, long_answer);
     buffer_free(&f->here.sent);
     connection_flush(f->there.connection);
     for (int i = 0; i < 10000 && !connection_blocked(f->there.connection); i++) {

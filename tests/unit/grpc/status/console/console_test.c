@@ -168,11 +168,11 @@ static void test_quota_and_restorable_spans(void **state)
 {
     (void)state;
     Kedgepb__Overview *o = healthy_cluster();
-    Kedgepb__Vitals *said = o->members[1]->said;
-    said->size = 250;
-    said->quota = 1000;
-    said->backups = NEW(Backups, backups);
-    Kedgepb__RestorableSpan *span = ADD(said->backups, spans, RestorableSpan, restorable_span);
+    Kedgepb__Vitals *vitals = o->members[1]->said;
+    vitals->size = 250;
+    vitals->quota = 1000;
+    vitals->backups = NEW(Backups, backups);
+    Kedgepb__RestorableSpan *span = ADD(vitals->backups, spans, RestorableSpan, restorable_span);
     span->from = NOW_S - DAY_S;
     span->until = NOW_S - 1;
     expect(render(o, false), "<rect width=\"25.0%\"", 1);

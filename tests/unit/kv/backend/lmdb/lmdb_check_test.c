@@ -387,7 +387,7 @@ __attribute__((noreturn)) static void meet_damage(struct fixture *f, size_t offs
 static int outcome_of(struct fixture *f, size_t offset, bool cut, unsigned bit, bool scan)
 {
     int out[2], status;
-    char said[8192] = {0};
+    char printed[8192] = {0};
     write_file(f->path, f->contents.data, f->contents.len);
     assert_int_equal(pipe(out), 0);
     fflush(stdout);
@@ -400,7 +400,7 @@ static int outcome_of(struct fixture *f, size_t offset, bool cut, unsigned bit, 
     close(out[1]);
     size_t len = 0;
     ssize_t n;
-    while ((n = read(out[0], said + len, sizeof said - 1 - len)) > 0) {
+    while ((n = read(out[0], printed + len, sizeof printed - 1 - len)) > 0) {
         len += (size_t)n;
     }
     close(out[0]);
@@ -408,8 +408,8 @@ static int outcome_of(struct fixture *f, size_t offset, bool cut, unsigned bit, 
     if (WIFEXITED(status) && WEXITSTATUS(status) >= SAME && WEXITSTATUS(status) < OUTCOMES) {
         return WEXITSTATUS(status);
     }
-    if (!WIFEXITED(status) || WEXITSTATUS(status) != 1 || strstr(said, f->path) == NULL) {
-        fail_msg("offset %zu bit %u: status %#x, said: %s", offset, bit, (unsigned)status, said);
+    if (!WIFEXITED(status) || WEXITSTATUS(status) != 1 || strstr(printed, f->path) == NULL) {
+        fail_msg("offset %zu bit %u: status %#x, said: %s", offset, bit, (unsigned)status, printed);
     }
     return ENDED;
 }
