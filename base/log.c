@@ -284,10 +284,10 @@ static bool may_fill(int fd)
 /* Writes only while poll reports space. A writable pipe or socket accepts PIPE_BUF bytes; a file accepts everything. */
 static bool write_what_fits(int fd, const uint8_t *data, size_t len, int patience_ms)
 {
-    size_t piece = may_fill(fd) ? PIPE_BUF : len;
-    for (size_t at = 0; at < len; at += piece) {
+    size_t chunk_bytes = may_fill(fd) ? PIPE_BUF : len;
+    for (size_t at = 0; at < len; at += chunk_bytes) {
         if (!is_writable(fd, patience_ms) ||
-            write_all(fd, bytes_of(data + at, len - at < piece ? len - at : piece)) != 0) {
+            write_all(fd, bytes_of(data + at, len - at < chunk_bytes ? len - at : chunk_bytes)) != 0) {
             return false;
         }
     }

@@ -270,7 +270,7 @@ struct core_lease_call {
     unsigned position;             /* in that request */
     int result;                    /* from the leader */
     uint64_t expires_ms, retry_ms;
-    bool question, confirmed, passed_on;
+    bool ttl_query, confirmed, passed_on;
     uint8_t state;
 };
 

@@ -9,7 +9,7 @@
 static int write_index_cache(void *arg)
 {
     struct core *core = arg;
-    return core->env->write_index_cache(core->env, &core->index_cache.piece);
+    return core->env->write_index_cache(core->env, &core->index_cache.chunk);
 }
 
 static void chunk_written(struct core_job *job)
@@ -19,9 +19,9 @@ static void chunk_written(struct core_job *job)
     k->out = false;
     k->not_before_ms = job->error != 0 ? core->now_ms + KEEP_RETRY_MS : 0;
     if (k->kv != NULL) {
-        kv_index_cache_state(k->kv, &k->piece, job->error == 0);
+        kv_index_cache_state(k->kv, &k->chunk, job->error == 0);
     }
-    buffer_free(&k->piece.bytes);
+    buffer_free(&k->chunk.bytes);
 }
 
 static void write_chunk(struct core *core)
@@ -42,10 +42,10 @@ bool index_cache_slice(struct core *core)
         return false;
     }
     if (k->kv != core->kv) {
-        buffer_free(&k->piece.bytes); /* it belongs to the replaced state machine */
+        buffer_free(&k->chunk.bytes); /* it belongs to the replaced state machine */
         k->kv = core->kv;
     }
-    if (kv_index_cache_step(core->kv, KV_BUDGET, &k->piece)) {
+    if (kv_index_cache_step(core->kv, KV_BUDGET, &k->chunk)) {
         write_chunk(core);
         return false;
     }
@@ -56,5 +56,5 @@ bool index_cache_slice(struct core *core)
 void index_cache_writing_free(struct core *core)
 {
     CHECK(!core->index_cache.out);
-    buffer_free(&core->index_cache.piece.bytes);
+    buffer_free(&core->index_cache.chunk.bytes);
 }

@@ -186,7 +186,7 @@ struct core_env {
 
     /* Writes a chunk of the index cache (kv/kv.h). Called on any thread, for one chunk at a time. Returns 0 or an
      * error. NULL = there is no index cache. */
-    int (*write_index_cache)(struct core_env *env, const struct kv_cache_chunk *piece);
+    int (*write_index_cache)(struct core_env *env, const struct kv_cache_chunk *chunk);
 
     /* Reports corruption or data loss, so the host must stop or restart the member after this turn. The core sends
      * nothing more that depends on the bad data. `reason` is valid only during the call. */

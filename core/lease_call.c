@@ -54,11 +54,11 @@ static void start_barrier(struct core_lease_call *call)
     struct core *core = call->core;
     call->request = (struct core_request){.done = barrier_done, .owner = call};
     lease_call_move(call, CALL_READING, &core->lease_calls.out);
-    int error = call->question ? core_barrier(core, &call->request)
-                               : read_narrow_barrier(core, &call->request, unapplied_lease_subject(call->id));
+    int error = call->ttl_query ? core_barrier(core, &call->request)
+                                : read_narrow_barrier(core, &call->request, unapplied_lease_subject(call->id));
     if (error != 0) {
         finish_call(call, ERR_STOPPED);
-    } else if (!call->question) {
+    } else if (!call->ttl_query) {
         lease_extend(kv_leases(core->kv), call->id, core->now_ms);
     }
 }
@@ -122,7 +122,7 @@ static void serve_as_leader(struct core_lease_call *call)
         try_again(call); /* this leader has not applied the first entry of its term yet */
     } else if (!call->confirmed && !(CANARY(OLD_LEADER_RENEWS) && core->applied == core->commit)) {
         start_barrier(call);
-    } else if (call->question) {
+    } else if (call->ttl_query) {
         look_up_here(call);
     } else {
         renew_here(call);
@@ -147,7 +147,7 @@ static void try_now(struct core_lease_call *call)
         try_again(call);
     } else {
         lease_call_move(call, CALL_HELD,
-                        call->question ? &core->lease_calls.held_queries : &core->lease_calls.held_renewals);
+                        call->ttl_query ? &core->lease_calls.held_queries : &core->lease_calls.held_renewals);
     }
 }
 
@@ -192,7 +192,7 @@ uint64_t lease_call_deadline(const struct core *core)
 
 /* --- requests ----------------------------------------------------------------------------------------------------- */
 
-static int start(struct core *core, struct core_lease_call *call, bool question, bool passed_on)
+static int start(struct core *core, struct core_lease_call *call, bool ttl_query, bool passed_on)
 {
     if (core->stopping) {
         return ERR_STOPPED;
@@ -201,7 +201,7 @@ static int start(struct core *core, struct core_lease_call *call, bool question,
         return ERR_MEMBER_FILES_MISSING;
     }
     call->core = core;
-    call->question = question;
+    call->ttl_query = ttl_query;
     call->passed_on = passed_on;
     call->confirmed = false;
     call->ttl_s = call->granted_ttl_s = 0;

@@ -85,8 +85,8 @@ static void single_answered(struct core_peer_call *peer)
     struct lease_forward *forward = peer->owner;
     struct core_lease_call *call = forward->calls[0];
     int status = peer->error == 0 ? peer->status : 0;
-    bool parsed = status == 200 && (call->question ? parse_time_to_live(call, peer->response)
-                                                   : parse_renewal(call, peer->response, &forward->arena));
+    bool parsed = status == 200 && (call->ttl_query ? parse_time_to_live(call, peer->response)
+                                                    : parse_renewal(call, peer->response, &forward->arena));
     call->result = parsed ? 0 : status == 404 ? ERR_LEASE_NOT_FOUND : ERR_AGAIN;
     lease_call_move(call, CALL_ANSWERED, &forward->core->lease_calls.queued);
     free_forward(forward);
@@ -132,8 +132,8 @@ static void encode_single(struct lease_forward *forward)
     renewal.id = query.id = call->id;
     query.keys = call->with_keys;
     wrapped.leasetimetoliverequest = &query;
-    forward->peer.path = call->question ? "/leases/internal" : "/leases";
-    forward->peer.body = pb_pack(call->question ? &wrapped.base : &renewal.base, &forward->arena);
+    forward->peer.path = call->ttl_query ? "/leases/internal" : "/leases";
+    forward->peer.body = pb_pack(call->ttl_query ? &wrapped.base : &renewal.base, &forward->arena);
     forward->peer.max_answer_bytes = MAX_ANSWER_BYTES;
     forward->peer.done = single_answered;
 }

@@ -192,7 +192,7 @@ struct repacks {
 /* index_cache.c */
 struct index_cache_state {
     struct core_job job;
-    struct kv_cache_chunk piece;
+    struct kv_cache_chunk chunk;
     struct kv *kv;          /* the state machine whose index is written; NULL if it was replaced */
     uint64_t not_before_ms; /* the earliest time for a new attempt after a failed write */
     bool out;

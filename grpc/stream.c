@@ -250,10 +250,10 @@ static struct bytes read_messages(struct stream *s, struct bytes in)
 {
     while (in.len > 0 && takes_messages(s) && !paused(s)) {
         /* Read in chunks, so that a large message claims memory even if all of it is already in the backlog. */
-        struct bytes piece = bytes_of(in.data, in.len < SMALL_REQUEST_BYTES ? in.len : SMALL_REQUEST_BYTES), message;
+        struct bytes chunk = bytes_of(in.data, in.len < SMALL_REQUEST_BYTES ? in.len : SMALL_REQUEST_BYTES), message;
         bool compressed;
-        enum frame_result result = frame_read(&s->reader, &piece, &message, &compressed);
-        in = bytes_skip(in, (size_t)(piece.data - in.data));
+        enum frame_result result = frame_read(&s->reader, &chunk, &message, &compressed);
+        in = bytes_skip(in, (size_t)(chunk.data - in.data));
         switch (result) {
         case FRAME_MORE:
             if (s->reader.in_message) {

@@ -423,8 +423,8 @@ bool kv_index_cache_begin(struct kv *kv);
 void kv_index_cache_stop(struct kv *kv);
 bool kv_index_cache_writing(const struct kv *kv); /* an unfinished cache can continue now; compactions wait for it */
 /* Runs one slice. True: a chunk is complete. Report its write with kv_index_cache_state before the next step. */
-bool kv_index_cache_step(struct kv *kv, size_t budget, struct kv_cache_chunk *piece);
-void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *piece, bool kept);
+bool kv_index_cache_step(struct kv *kv, size_t budget, struct kv_cache_chunk *chunk);
+void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *chunk, bool kept);
 /* True if nothing is in progress and the backend has all applied changes. A cache written now matches its records. */
 bool kv_all_stored(const struct kv *kv);
 

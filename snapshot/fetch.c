@@ -10,13 +10,13 @@
 #include <unistd.h>
 
 /* Creates a file without a name, which disappears when it is closed, even after a crash. */
-static int open_nameless(const char *folder)
+static int open_nameless(const char *directory)
 {
-    int fd = open(folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    int fd = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     if (fd >= 0 || (errno != EOPNOTSUPP && errno != EISDIR)) {
         return fd;
     }
-    char *name = mem_printf("%s/kedge-fetch.XXXXXX", folder); /* O_TMPFILE is not supported */
+    char *name = mem_printf("%s/kedge-fetch.XXXXXX", directory); /* O_TMPFILE is not supported */
     fd = mkostemp(name, O_CLOEXEC);
     if (fd >= 0) {
         unlink(name);
@@ -29,13 +29,13 @@ int snapshot_fetch(struct snapshot_file *file, const char *url, char **reason)
 {
     struct arena arena = {0};
     struct object_url parsed;
-    const char *folder = getenv("TMPDIR"), *credentials, *why;
-    folder = folder != NULL && *folder != '\0' ? folder : "/tmp";
+    const char *directory = getenv("TMPDIR"), *credentials, *why;
+    directory = directory != NULL && *directory != '\0' ? directory : "/tmp";
     const char *wrong = object_url_parse(&arena, url, &parsed);
     wrong = wrong != NULL ? wrong : object_credentials_chosen(&credentials);
-    int fd = wrong == NULL ? open_nameless(folder) : -1, error = fd < 0 ? ERR_INVALID : 0;
+    int fd = wrong == NULL ? open_nameless(directory) : -1, error = fd < 0 ? ERR_INVALID : 0;
     if (wrong == NULL && fd < 0) {
-        wrong = arena_printf(&arena, "%s: %s", folder, strerror(errno));
+        wrong = arena_printf(&arena, "%s: %s", directory, strerror(errno));
     }
     if (error == 0) {
         const struct object_store_config config = {.url = url, .credentials = credentials, .awaited = true};
@@ -44,7 +44,7 @@ int snapshot_fetch(struct snapshot_file *file, const char *url, char **reason)
         if (error != 0) {
             wrong =
                 arena_printf(&arena, error == ERR_DISK_FULL ? "%s: %s (set TMPDIR to use another directory)" : "%.0s%s",
-                             folder, why);
+                             directory, why);
         }
         object_store_free(store);
     }

@@ -124,11 +124,11 @@ static void connection_freed(struct connection *connection)
  * a while. */
 static void watch_peer(int fd)
 {
-    int on = 1, idle_s = 30, between_s = 15, questions = 9;
+    int on = 1, idle_s = 30, between_s = 15, probes = 9;
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
     setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof idle_s);
     setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &between_s, sizeof between_s);
-    setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &questions, sizeof questions);
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
 }
 
 static void adopt(struct listener *l, int fd, const struct address *peer)

@@ -15,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PIECE ((off_t)4 << 20)
+#define CHUNK_BYTES ((off_t)4 << 20)
 #define AMPLE_BYTES ((uint64_t)1 << 30)
 #define MOST_WAITING 16    /* with this many files queued, further ones are freed at once */
 #define OTHERS_NS 20000000 /* wait this long for the caller to close its own descriptor */
@@ -32,7 +32,8 @@ static bool started;
 
 static bool has_time(int fd, off_t size)
 {
-    return size > PIECE && atomic_load(&waiting) < MOST_WAITING && dir_free_bytes(fd) > AMPLE_BYTES + (uint64_t)size;
+    return size > CHUNK_BYTES && atomic_load(&waiting) < MOST_WAITING &&
+           dir_free_bytes(fd) > AMPLE_BYTES + (uint64_t)size;
 }
 
 /* Returns true if no other descriptor or mapping has the file, since only then does the kernel grant a write lease. A
@@ -51,7 +52,7 @@ static void cut_down(int fd, const char *path)
     if (dir_sync_of(path) != 0 || !is_alone(fd) || fstat(fd, &info) != 0) {
         return;
     }
-    for (off_t size = info.st_size / PIECE * PIECE; has_time(fd, size); size -= PIECE) {
+    for (off_t size = info.st_size / CHUNK_BYTES * CHUNK_BYTES; has_time(fd, size); size -= CHUNK_BYTES) {
         uint64_t begun = clock_monotonic_ns();
         if (ftruncate(fd, size) != 0) {
             return;
@@ -108,7 +109,7 @@ static int take_name(const char *path, const char *from)
         return -1;
     }
     struct stat info;
-    bool large = lstat(path, &info) == 0 && S_ISREG(info.st_mode) && info.st_size > PIECE;
+    bool large = lstat(path, &info) == 0 && S_ISREG(info.st_mode) && info.st_size > CHUNK_BYTES;
     int fd = large ? open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW) : -1;
     int result = from == NULL ? unlink(path) : rename(from, path), failed = errno;
     if (fd >= 0) {

@@ -27,12 +27,12 @@ int dir_sync(const char *path)
 
 int dir_sync_of(const char *file)
 {
-    char *folder = mem_strdup(file), *slash = strrchr(folder, '/');
+    char *directory = mem_strdup(file), *slash = strrchr(directory, '/');
     if (slash != NULL) {
-        slash[slash == folder] = '\0';
+        slash[slash == directory] = '\0';
     }
-    int rc = dir_sync(slash == NULL ? "." : folder), failed = errno;
-    free(folder);
+    int rc = dir_sync(slash == NULL ? "." : directory), failed = errno;
+    free(directory);
     errno = failed;
     return rc;
 }

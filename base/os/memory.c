@@ -29,11 +29,11 @@ void memory_give_back(void *memory, size_t size)
 }
 
 /* Reads a limit file, which holds a number or "max". cgroup v1 expresses "no limit" as a huge number. */
-static uint64_t read_limit(const char *folder, const char *name)
+static uint64_t read_limit(const char *directory, const char *name)
 {
     char path[4608];
     unsigned long long limit;
-    snprintf(path, sizeof path, "%s/%s", folder, name);
+    snprintf(path, sizeof path, "%s/%s", directory, name);
     FILE *file = fopen(path, "re");
     if (file == NULL) {
         return UINT64_MAX;
@@ -47,19 +47,19 @@ static uint64_t read_limit(const char *folder, const char *name)
  * still be the host's. Missing directories therefore count as unlimited, and the walk ends at `root`. */
 static uint64_t limit_upwards(const char *root, const char *group, const char *name)
 {
-    char folder[4352];
+    char directory[4352];
     uint64_t least = UINT64_MAX;
-    int len = snprintf(folder, sizeof folder, "%s%s", root, group);
-    if (len < 0 || (size_t)len >= sizeof folder) {
+    int len = snprintf(directory, sizeof directory, "%s%s", root, group);
+    if (len < 0 || (size_t)len >= sizeof directory) {
         return UINT64_MAX;
     }
     for (;;) {
-        uint64_t limit = read_limit(folder, name);
+        uint64_t limit = read_limit(directory, name);
         least = limit < least ? limit : least;
-        if (strlen(folder) <= strlen(root)) {
+        if (strlen(directory) <= strlen(root)) {
             return least;
         }
-        *strrchr(folder, '/') = '\0';
+        *strrchr(directory, '/') = '\0';
     }
 }
 

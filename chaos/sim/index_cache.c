@@ -4,7 +4,7 @@
 #include "chaos/sim/sim_impl.h"
 #include "kv/index/index_cache_format.h"
 
-static bool read_piece(void *arg, uint8_t *to, size_t len)
+static bool read_chunk(void *arg, uint8_t *to, size_t len)
 {
     struct bytes *rest = arg;
     if (len > rest->len) {
@@ -15,19 +15,19 @@ static bool read_piece(void *arg, uint8_t *to, size_t len)
     return true;
 }
 
-int sim_index_keep(struct core_env *env, const struct kv_cache_chunk *piece)
+int sim_index_keep(struct core_env *env, const struct kv_cache_chunk *chunk)
 {
     struct sim_member *m = container_of(env, struct sim_member, env);
-    struct buffer *to = piece->kind == KV_CACHE_CHUNK_APPENDED ? &m->left_index : &m->new_index;
+    struct buffer *to = chunk->kind == KV_CACHE_CHUNK_APPENDED ? &m->left_index : &m->new_index;
     if (m->full) {
         m->new_index.len = 0;
         return ERR_DISK_FULL;
     }
-    if (piece->kind == KV_CACHE_CHUNK_FIRST) {
+    if (chunk->kind == KV_CACHE_CHUNK_FIRST) {
         m->new_index.len = 0;
     }
-    buffer_append(to, piece->bytes.data, piece->bytes.len);
-    if (piece->last) {
+    buffer_append(to, chunk->bytes.data, chunk->bytes.len);
+    if (chunk->last) {
         const struct buffer before = m->left_index;
         m->left_index = m->new_index;
         m->new_index = before;
@@ -38,15 +38,15 @@ int sim_index_keep(struct core_env *env, const struct kv_cache_chunk *piece)
 void sim_index_leave(struct sim_member *m)
 {
     struct kv *kv = core_kv(m->core);
-    struct kv_cache_chunk piece = {0};
+    struct kv_cache_chunk chunk = {0};
     kv_index_cache_stop(kv);
     if (kv_all_stored(kv) && kv_index_cache_due(kv, true)) {
         kv_index_cache_begin(kv);
     }
-    while (kv_index_cache_step(kv, SIZE_MAX, &piece)) {
-        kv_index_cache_state(kv, &piece, sim_index_keep(&m->env, &piece) == 0);
-        buffer_free(&piece.bytes);
-        piece = (struct kv_cache_chunk){0};
+    while (kv_index_cache_step(kv, SIZE_MAX, &chunk)) {
+        kv_index_cache_state(kv, &chunk, sim_index_keep(&m->env, &chunk) == 0);
+        buffer_free(&chunk.bytes);
+        chunk = (struct kv_cache_chunk){0};
     }
 }
 
@@ -83,7 +83,7 @@ struct kv_rows *sim_index_rows(struct sim_member *m)
         CHECK(backend_scan(read, BACKEND_KEY, (struct bytes){0}, visit, rows) == 0);
     }
     backend_read_end(read);
-    struct index_cache *cache = index_cache_read(read_piece, &rest);
+    struct index_cache *cache = index_cache_read(read_chunk, &rest);
     m->left_index.len = cache == NULL ? 0 : cache->bytes;
     kv_rows_from_cache(rows, cache);
     return rows;

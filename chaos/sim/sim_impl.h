@@ -288,7 +288,7 @@ void sim_life_crash(struct sim_member *m);
 void sim_life_stop(struct sim_member *m); /* an orderly end, after core_stopped */
 void sim_life_end(struct sim_member *m);  /* removed from the cluster: its disk goes too */
 /* index_cache.c */
-int sim_index_keep(struct core_env *env, const struct kv_cache_chunk *piece); /* core_env.write_index_cache */
+int sim_index_keep(struct core_env *env, const struct kv_cache_chunk *chunk); /* core_env.write_index_cache */
 void sim_index_leave(struct sim_member *m);
 struct kv_rows *sim_index_rows(struct sim_member *m); /* for kv_open */
 void sim_index_judge(struct sim_member *m);           /* behind it */

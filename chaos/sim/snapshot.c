@@ -44,18 +44,18 @@ static void stop_feed(struct sim_snapshot *i)
 static void ready(struct snapshot_stream *feed)
 {
     struct sim_snapshot *i = of_feed(feed);
-    struct snapshot_chunk piece = {0};
-    while (!piece.last && snapshot_stream_take(feed, &piece)) {
-        for (size_t blob = 0; blob < piece.count; blob++) {
-            buffer_append(&i->bytes, piece.blobs[blob]->data, piece.blobs[blob]->len);
+    struct snapshot_chunk chunk = {0};
+    while (!chunk.last && snapshot_stream_take(feed, &chunk)) {
+        for (size_t blob = 0; blob < chunk.count; blob++) {
+            buffer_append(&i->bytes, chunk.blobs[blob]->data, chunk.blobs[blob]->len);
         }
-        if (piece.last) {
+        if (chunk.last) {
             CHECK(i->bytes.len == snapshot_stream_bytes(feed));
-            buffer_append(&i->bytes, piece.checksum, feed->checksum ? SNAPSHOT_CHECKSUM : 0);
+            buffer_append(&i->bytes, chunk.checksum, feed->checksum ? SNAPSHOT_CHECKSUM : 0);
         }
-        snapshot_chunk_free(&piece);
+        snapshot_chunk_free(&chunk);
     }
-    if (piece.last) {
+    if (chunk.last) {
         stop_feed(i);
     }
 }
@@ -98,7 +98,7 @@ static struct sim_snapshot *snapshot_new(struct sim_member *m, uint64_t to)
     i->from = m->id;
     i->to = to;
     i->life = m->life;
-    i->feed = (struct snapshot_stream){.target = &target, .piece_blobs = 1};
+    i->feed = (struct snapshot_stream){.target = &target, .chunk_blobs = 1};
     i->feeding = true;
     i->due_ms = SIM_NEVER;
     i->cut = s->nemesis.storm && sim_chance(s, 4);

@@ -99,7 +99,7 @@ struct client *endpoints_client(const struct session *s, const char *endpoint)
 
 struct task {
     const struct session *session;
-    const struct endpoint_request *question;
+    const struct endpoint_request *query;
     struct endpoint_result *answer;
     pthread_t thread;
 };
@@ -107,7 +107,7 @@ struct task {
 static void *run(void *argument)
 {
     struct task *task = argument;
-    const struct endpoint_request *q = task->question;
+    const struct endpoint_request *q = task->query;
     struct endpoint_result *a = task->answer;
     struct client *client = client_of(task->session, a->endpoint, q->at_once);
     uint64_t begun = clock_monotonic_ns();
@@ -122,13 +122,13 @@ static void *run(void *argument)
 }
 
 struct endpoint_result *endpoints_ask(struct session *s, const char *const *endpoints, size_t count,
-                                      const struct endpoint_request *question)
+                                      const struct endpoint_request *query)
 {
     struct endpoint_result *answers = arena_zalloc(&s->call->arena, (count + 1) * sizeof *answers);
     struct task *tasks = arena_zalloc(&s->call->arena, (count + 1) * sizeof *tasks);
     for (size_t i = 0; i < count; i++) {
         answers[i].endpoint = endpoints[i];
-        tasks[i] = (struct task){.session = s, .question = question, .answer = &answers[i]};
+        tasks[i] = (struct task){.session = s, .query = query, .answer = &answers[i]};
         thread_start(&tasks[i].thread, "endpoint", run, &tasks[i]);
     }
     for (size_t i = 0; i < count; i++) {

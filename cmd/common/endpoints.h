@@ -42,7 +42,7 @@ struct endpoint_request {
 
 /* Sends the request to all endpoints. The results are in endpoint order; free them with endpoints_free. */
 struct endpoint_result *endpoints_ask(struct session *s, const char *const *endpoints, size_t count,
-                                      const struct endpoint_request *question);
+                                      const struct endpoint_request *query);
 void endpoints_free(struct endpoint_result *answers, size_t count);
 
 /* The error in a status that says why the member cannot serve, or NULL. */

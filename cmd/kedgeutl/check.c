@@ -18,8 +18,8 @@ static const char *backend_path(struct cli_call *call)
 {
     struct stat st;
     const char *given = call->args[0];
-    bool folder = stat(given, &st) != 0 || S_ISDIR(st.st_mode);
-    return folder ? data_backend_in_use(call, given) : given;
+    bool is_directory = stat(given, &st) != 0 || S_ISDIR(st.st_mode);
+    return is_directory ? data_backend_in_use(call, given) : given;
 }
 
 /* Waits up to --timeout for the database's lock, and keeps it until the process exits. */

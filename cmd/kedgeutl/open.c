@@ -69,14 +69,14 @@ static const char *take_address(struct arena *arena, const char *text, struct so
 /* Polls /readyz with a short timeout, because another process may own the port and never respond. */
 static bool answers(const struct sockaddr_in *address)
 {
-    static const char question[] = "GET /readyz HTTP/1.0\r\nHost: localhost\r\n\r\n";
+    static const char request[] = "GET /readyz HTTP/1.0\r\nHost: localhost\r\n\r\n";
     const struct timeval patience = {.tv_sec = 1};
     char answer[16] = "";
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
     setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
     bool ready = connect(fd, (const struct sockaddr *)address, sizeof *address) == 0 &&
-                 write(fd, question, sizeof question - 1) > 0 && read(fd, answer, sizeof answer - 1) > 12 &&
+                 write(fd, request, sizeof request - 1) > 0 && read(fd, answer, sizeof answer - 1) > 12 &&
                  strstr(answer, " 200") != NULL;
     close(fd);
     return ready;
@@ -136,15 +136,15 @@ static pid_t start(struct scratch *p, const char *listen)
 {
     const char *host = arena_printf(p->arena, "%.*s", (int)strcspn(listen, ":"), listen);
     char **environment = server_environment(p->arena);
-    char folder[PATH_MAX];
-    if (realpath(p->path, folder) == NULL) {
+    char directory[PATH_MAX];
+    if (realpath(p->path, directory) == NULL) {
         return -1;
     }
     const char *url = arena_printf(p->arena, "http://%s", listen), *name = program(p->arena);
     const char *arguments[] = {name,
                                "--name=open",
                                "--log-level=warn",
-                               arena_printf(p->arena, "--data-dir=%s/data", folder),
+                               arena_printf(p->arena, "--data-dir=%s/data", directory),
                                arena_printf(p->arena, "--listen-client-urls=%s", url),
                                arena_printf(p->arena, "--advertise-client-urls=%s", url),
                                arena_printf(p->arena, "--cors=%s", url),
@@ -158,7 +158,7 @@ static pid_t start(struct scratch *p, const char *listen)
         fcntl(p->lock, F_SETFD, 0); /* the server inherits the lock, so the directory stays while it runs */
         setpgid(0, 0);              /* Ctrl-C reaches only this command, which stops the server */
         prctl(PR_SET_PDEATHSIG, SIGTERM);
-        if (chdir(folder) == 0) {
+        if (chdir(directory) == 0) {
             execvpe(name, (char *const *)(uintptr_t)arguments, environment);
         }
         fprintf(stderr, "%s: %s\n", name, strerror(errno));

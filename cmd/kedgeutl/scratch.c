@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define FOLDER "kedge-open."
+#define NAME_PREFIX "kedge-open."
 #define LOCK "lock"
 
 /* Also called from a signal handler, so it uses _Fork, which takes no locks, instead of fork. */
@@ -60,7 +60,7 @@ static void sweep(const struct scratch *s)
 {
     DIR *parent = opendir(s->parent);
     for (struct dirent *entry; parent != NULL && (entry = readdir(parent)) != NULL;) {
-        if (strncmp(entry->d_name, FOLDER, sizeof FOLDER - 1) != 0) {
+        if (strncmp(entry->d_name, NAME_PREFIX, sizeof NAME_PREFIX - 1) != 0) {
             continue;
         }
         struct stat about;
@@ -86,7 +86,7 @@ const char *scratch_make(struct scratch *s)
     const char *temporary = getenv("TMPDIR");
     s->parent = s->parent != NULL ? s->parent : temporary == NULL || *temporary == '\0' ? "/tmp" : temporary;
     sweep(s);
-    char *path = arena_printf(s->arena, "%s/" FOLDER "XXXXXX", s->parent);
+    char *path = arena_printf(s->arena, "%s/" NAME_PREFIX "XXXXXX", s->parent);
     if (mkdtemp(path) == NULL) {
         return arena_printf(s->arena, "cannot create a temporary directory in %s: %s", s->parent, strerror(errno));
     }

@@ -16,7 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PIECE_BLOBS 8 /* per chunk; small, so that a backup never occupies the worker for long */
+#define CHUNK_BLOBS 8 /* per chunk; small, so that a backup never occupies the worker for long */
 #define TICK_MS 500
 #define HANG_MS 30000          /* the timeout for a write, a sync or a rename, and for a new lineage */
 #define VERIFY_HANG_MS 3600000 /* the timeout for reading the backup back */
@@ -45,7 +45,7 @@ struct backup_run {
     /* The lane owns these while a job runs. */
     struct backup_job job;
     struct backup_writer writer;
-    struct snapshot_chunk piece;
+    struct snapshot_chunk chunk;
     bool slot_taken;    /* the slot's backup exists; its member died before reporting it */
     uint64_t end_index; /* the last index that the destination has for this lineage */
     struct backup_tips tips;
@@ -140,17 +140,17 @@ static int write_job(struct backup_job *job)
 {
     struct backup_run *run = of_job(job);
     struct backup_host *host = run->agent->config.host;
-    struct snapshot_chunk *piece = &run->piece;
+    struct snapshot_chunk *chunk = &run->chunk;
     int error = 0;
     FAILPOINT(backupWrite);
     if (host->pace != NULL) {
-        host->pace(host, piece->count * SNAPSHOT_BLOB_BYTES);
+        host->pace(host, chunk->count * SNAPSHOT_BLOB_BYTES);
     }
-    for (size_t i = 0; i < piece->count && error == 0; i++) {
-        error = backup_writer_write(&run->writer, shared_bytes(piece->blobs[i]));
+    for (size_t i = 0; i < chunk->count && error == 0; i++) {
+        error = backup_writer_write(&run->writer, shared_bytes(chunk->blobs[i]));
     }
-    if (error == 0 && piece->last) {
-        error = backup_writer_write(&run->writer, bytes_of(piece->checksum, sizeof piece->checksum));
+    if (error == 0 && chunk->last) {
+        error = backup_writer_write(&run->writer, bytes_of(chunk->checksum, sizeof chunk->checksum));
     }
     return error;
 }
@@ -198,7 +198,7 @@ static int clean_job(struct backup_job *job)
 void run_free(struct backup_run *run)
 {
     backup_writer_abort(&run->writer);
-    snapshot_chunk_free(&run->piece);
+    snapshot_chunk_free(&run->chunk);
     free(run);
 }
 
@@ -317,7 +317,7 @@ static void committed(struct backup_job *job)
 static void verified(struct backup_job *job)
 {
     if (finish_job(of_job(job))) {
-        CHECK(of_job(job)->phase == PHASE_VERIFY && of_job(job)->piece.last, "only a whole backup may be committed");
+        CHECK(of_job(job)->phase == PHASE_VERIFY && of_job(job)->chunk.last, "only a whole backup may be committed");
         of_job(job)->phase = PHASE_PERMIT;
     }
 }
@@ -332,7 +332,7 @@ static void written(struct backup_job *job)
     if (!finish_job(run)) {
         return;
     }
-    if (run->piece.last) {
+    if (run->chunk.last) {
         run->phase = PHASE_VERIFY;
         close_feed(run);
         post(run, verify_job, verified);
@@ -344,8 +344,8 @@ static void written(struct backup_job *job)
 
 static void write_next(struct backup_run *run)
 {
-    snapshot_chunk_free(&run->piece);
-    if (snapshot_stream_take(&run->feed, &run->piece)) {
+    snapshot_chunk_free(&run->chunk);
+    if (snapshot_stream_take(&run->feed, &run->chunk)) {
         post(run, write_job, written);
     }
 }
@@ -390,7 +390,7 @@ static void start_copy(struct backup_run *run)
         .opened = feed_opened, .ready = feed_ready, .failed = feed_failed, .closed = feed_closed};
     CHECK(!run->diverged && !run->slot_taken);
     run->phase = PHASE_COPY;
-    run->feed = (struct snapshot_stream){.target = &target, .piece_blobs = PIECE_BLOBS, .checksum = true};
+    run->feed = (struct snapshot_stream){.target = &target, .chunk_blobs = CHUNK_BLOBS, .checksum = true};
     run->feeding = snapshot_stream_open(&run->feed, run->agent->config.core) == 0;
     if (!run->feeding) {
         fail(run, "the member is stopping");

@@ -8,27 +8,27 @@
 /* The records to lay out in one job, per blob of a chunk. Laying them out takes about as long as producing a blob. */
 #define PLAN_ROWS 625
 
-void snapshot_chunk_free(struct snapshot_chunk *piece)
+void snapshot_chunk_free(struct snapshot_chunk *chunk)
 {
-    for (size_t i = 0; i < piece->count; i++) {
-        shared_unref(piece->blobs[i]);
+    for (size_t i = 0; i < chunk->count; i++) {
+        shared_unref(chunk->blobs[i]);
     }
-    piece->count = 0;
+    chunk->count = 0;
 }
 
 /* --- on the worker ------------------------------------------------------------------------------------------------ */
 
 static int produce_chunk(struct snapshot_stream *feed)
 {
-    struct snapshot_chunk *piece = &feed->made;
-    CHECK(piece->count == 0 && !piece->last, "the previous chunk was not taken, or was the last");
+    struct snapshot_chunk *chunk = &feed->made;
+    CHECK(chunk->count == 0 && !chunk->last, "the previous chunk was not taken, or was the last");
     int progress = SNAPSHOT_MORE;
-    while (piece->count < feed->piece_blobs && progress == SNAPSHOT_MORE) {
-        struct shared *blob = piece->blobs[piece->count++] = shared_new(SNAPSHOT_BLOB_BYTES);
+    while (chunk->count < feed->chunk_blobs && progress == SNAPSHOT_MORE) {
+        struct shared *blob = chunk->blobs[chunk->count++] = shared_new(SNAPSHOT_BLOB_BYTES);
         progress = snapshot_export_read(feed->export, blob->data, SNAPSHOT_BLOB_BYTES, &blob->len);
     }
     if (progress == SNAPSHOT_DONE && feed->checksum) {
-        snapshot_export_checksum(feed->export, piece->checksum);
+        snapshot_export_checksum(feed->export, chunk->checksum);
     }
     return progress;
 }
@@ -36,7 +36,7 @@ static int produce_chunk(struct snapshot_stream *feed)
 static int work(void *arg)
 {
     struct snapshot_stream *feed = arg;
-    return feed->planned ? produce_chunk(feed) : snapshot_export_plan(feed->export, PLAN_ROWS * feed->piece_blobs);
+    return feed->planned ? produce_chunk(feed) : snapshot_export_plan(feed->export, PLAN_ROWS * feed->chunk_blobs);
 }
 
 /* --- on the core's thread ----------------------------------------------------------------------------------------- */
@@ -86,7 +86,7 @@ static void closed(struct core_view *view)
 
 void snapshot_stream_begin(struct snapshot_stream *feed, struct core_view *view)
 {
-    CHECK(feed->piece_blobs > 0 && feed->piece_blobs <= SNAPSHOT_CHUNK_BLOBS);
+    CHECK(feed->chunk_blobs > 0 && feed->chunk_blobs <= SNAPSHOT_CHUNK_BLOBS);
     view->owner = feed;
     view->cut = cut;
     view->closed = closed;
@@ -144,16 +144,16 @@ uint64_t snapshot_stream_bytes(const struct snapshot_stream *feed)
     return snapshot_export_bytes(feed->export);
 }
 
-bool snapshot_stream_take(struct snapshot_stream *feed, struct snapshot_chunk *piece)
+bool snapshot_stream_take(struct snapshot_stream *feed, struct snapshot_chunk *chunk)
 {
     if (feed->working || feed->made.count == 0) {
         feed->wanted = true;
         return false;
     }
-    *piece = feed->made;
+    *chunk = feed->made;
     feed->made = (struct snapshot_chunk){0};
     snapshot_stream_progress(feed);
-    if (!piece->last) {
+    if (!chunk->last) {
         work_next(feed);
     }
     return true;

@@ -24,7 +24,7 @@ struct snapshot_chunk {
     uint8_t checksum[SNAPSHOT_CHECKSUM]; /* of the whole snapshot; set in the last chunk, if requested */
 };
 /* Frees the blobs, and leaves the chunk empty. */
-void snapshot_chunk_free(struct snapshot_chunk *piece);
+void snapshot_chunk_free(struct snapshot_chunk *chunk);
 
 struct snapshot_stream;
 
@@ -44,7 +44,7 @@ struct snapshot_consumer {
 /* The owner embeds this, zeroes it and sets the first four fields. */
 struct snapshot_stream {
     const struct snapshot_consumer *target;
-    size_t piece_blobs; /* blobs per chunk; larger chunks delay the worker's other jobs for longer */
+    size_t chunk_blobs; /* blobs per chunk; larger chunks delay the worker's other jobs for longer */
     bool checksum;
     bool patient; /* see core_view.patient */
 
@@ -68,7 +68,7 @@ void snapshot_stream_begin(struct snapshot_stream *feed, struct core_view *view)
 /* The snapshot's size without its checksum. Valid after the first `ready`. */
 uint64_t snapshot_stream_bytes(const struct snapshot_stream *feed);
 /* Moves the next chunk to the caller, which counts as progress. If none is ready, returns false; `ready` follows. */
-bool snapshot_stream_take(struct snapshot_stream *feed, struct snapshot_chunk *piece);
+bool snapshot_stream_take(struct snapshot_stream *feed, struct snapshot_chunk *chunk);
 /* An alternative to snapshot_stream_take. Copies up to cap bytes and returns their number, or 0 at the end. After
  * ERR_AGAIN, `ready` is called when there is more. */
 ptrdiff_t snapshot_stream_read(struct snapshot_stream *feed, uint8_t *out, size_t cap);

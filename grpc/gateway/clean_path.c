@@ -6,12 +6,12 @@
 static size_t clean(struct bytes path, char *out)
 {
     size_t n = 0, at = 0;
-    bool folder = true;
+    bool is_directory = true;
     while (at < path.len) {
         const uint8_t *part = path.data + at + 1; /* after the '/' */
         const uint8_t *slash = memchr(part, '/', path.len - at - 1);
         size_t len = slash != NULL ? (size_t)(slash - part) : path.len - at - 1;
-        folder = len == 0; /* Go keeps a '/' at the end, but not one that "." or ".." would leave */
+        is_directory = len == 0; /* Go keeps a '/' at the end, but not one that "." or ".." would leave */
         at += len + 1;
         if (len == 2 && part[0] == '.' && part[1] == '.') {
             while (n > 0 && out[--n] != '/') {
@@ -22,7 +22,7 @@ static size_t clean(struct bytes path, char *out)
             n += len;
         }
     }
-    if (n == 0 || folder) {
+    if (n == 0 || is_directory) {
         out[n++] = '/';
     }
     return n;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #define CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8; escaping=underscores"
-#define PIECE ((size_t)32 << 10)
+#define CHUNK_BYTES ((size_t)32 << 10)
 
 void metrics_endpoint_init(struct metrics_endpoint *page)
 {
@@ -59,14 +59,14 @@ static void lost(struct http1_request *request)
     }
 }
 
-static void send_piece(struct loop_flush *step)
+static void send_chunk(struct loop_flush *step)
 {
     struct making *making = container_of(step, struct making, step);
     struct http1_request *request = making->request;
     struct bytes rest = bytes_skip(buffer_bytes(&making->text), making->sent);
-    http1_stream_write(request, bytes_of(rest.data, rest.len < PIECE ? rest.len : PIECE));
-    making->sent += PIECE;
-    if (rest.len > PIECE) {
+    http1_stream_write(request, bytes_of(rest.data, rest.len < CHUNK_BYTES ? rest.len : CHUNK_BYTES));
+    making->sent += CHUNK_BYTES;
+    if (rest.len > CHUNK_BYTES) {
         loop_flush_schedule(request->loop, step);
     } else {
         making_free(making);
@@ -77,7 +77,7 @@ static void send_piece(struct loop_flush *step)
 static void send_page(struct making *making)
 {
     http1_stream_begin(making->request, 200, CONTENT_TYPE);
-    loop_flush_init(&making->step, send_piece);
+    loop_flush_init(&making->step, send_chunk);
     loop_flush_schedule(making->request->loop, &making->step);
 }
 

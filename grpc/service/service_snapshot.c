@@ -17,7 +17,7 @@ struct snapshot_call {
     uint64_t checked; /* for revocation_end_call */
     bool begun;
     uint64_t remaining, begun_ns;
-    struct snapshot_chunk piece;
+    struct snapshot_chunk chunk;
     size_t sent; /* number of the chunk's blobs that were sent */
 };
 
@@ -54,18 +54,18 @@ static void send_checksum(struct snapshot_call *s)
     log_info("successfully sent database snapshot to client", log_uint("total-bytes", snapshot_stream_bytes(&s->feed)),
              log_duration("took", clock_monotonic_ns() - s->begun_ns),
              log_str("storage-version", s->feed.view->storage_version), log_str("remote", call->peer));
-    send_blob(s, bytes_of(s->piece.checksum, sizeof s->piece.checksum), NULL);
+    send_blob(s, bytes_of(s->chunk.checksum, sizeof s->chunk.checksum), NULL);
     s->call = NULL;
     snapshot_stream_close(&s->feed);
     call_finish(call, GRPC_OK, "");
 }
 
 /* Takes the next chunk. Returns false if it is not ready yet. */
-static bool next_piece(struct snapshot_call *s)
+static bool next_chunk(struct snapshot_call *s)
 {
-    snapshot_chunk_free(&s->piece);
+    snapshot_chunk_free(&s->chunk);
     s->sent = 0;
-    return snapshot_stream_take(&s->feed, &s->piece);
+    return snapshot_stream_take(&s->feed, &s->chunk);
 }
 
 /* Sends blobs until the stream's send queue is full. */
@@ -75,14 +75,14 @@ static void send_blobs(struct snapshot_call *s)
         return;
     }
     while (call_writable(s->call)) {
-        if (s->sent == s->piece.count && !next_piece(s)) {
+        if (s->sent == s->chunk.count && !next_chunk(s)) {
             return;
         }
-        struct shared *blob = s->piece.blobs[s->sent++];
+        struct shared *blob = s->chunk.blobs[s->sent++];
         CHECK(blob->len > 0 && blob->len <= s->remaining);
         s->remaining -= blob->len;
         send_blob(s, shared_bytes(blob), blob);
-        if (s->piece.last && s->sent == s->piece.count) {
+        if (s->chunk.last && s->sent == s->chunk.count) {
             CHECK(s->remaining == 0);
             send_checksum(s);
             return;
@@ -138,7 +138,7 @@ static void failed(struct snapshot_stream *feed, int error)
 static void closed(struct snapshot_stream *feed)
 {
     struct snapshot_call *s = of_feed(feed);
-    snapshot_chunk_free(&s->piece);
+    snapshot_chunk_free(&s->chunk);
     free(s);
 }
 
@@ -171,7 +171,7 @@ void service_snapshot(void *service, struct call *call, const ProtobufCMessage *
     s->checked = revocation_revision(services);
     s->begun_ns = clock_monotonic_ns();
     s->feed = (struct snapshot_stream){
-        .target = &target, .piece_blobs = SNAPSHOT_CHUNK_BLOBS, .checksum = true, .patient = true};
+        .target = &target, .chunk_blobs = SNAPSHOT_CHUNK_BLOBS, .checksum = true, .patient = true};
     call->state = s;
     call->handler = &handler;
     int error = snapshot_stream_open(&s->feed, services->core);

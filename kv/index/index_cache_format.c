@@ -209,31 +209,31 @@ static void fetch_next(const struct index_walk *walk)
     }
 }
 
-static bool emit_chunk(struct index_writing *w, struct buffer *piece)
+static bool emit_chunk(struct index_writing *w, struct buffer *chunk)
 {
     block_end(&w->block);
     if (w->over && w->block.len > INDEX_CACHE_FRAME) { /* add the empty block that ends the keys */
         memset(buffer_reserve(&w->block, INDEX_CACHE_FRAME), 0, INDEX_CACHE_FRAME);
         w->block.len += INDEX_CACHE_FRAME;
     }
-    if (piece->len == 0) { /* swap the buffers: a copy would fault in many new pages at once */
-        const struct buffer empty = *piece;
-        *piece = w->block;
+    if (chunk->len == 0) { /* swap the buffers: a copy would fault in many new pages at once */
+        const struct buffer empty = *chunk;
+        *chunk = w->block;
         w->block = empty;
     } else {
-        buffer_append(piece, w->block.data, w->block.len);
+        buffer_append(chunk, w->block.data, w->block.len);
     }
     w->block.len = 0;
     w->before = (struct bytes){0};
     return true;
 }
 
-bool index_writing_step(struct index_writing *w, size_t *budget, struct buffer *piece)
+bool index_writing_step(struct index_writing *w, size_t *budget, struct buffer *chunk)
 {
     CHECK(!w->over, "the index cache was already written");
     if (w->walk.last == NULL && w->block.len == 0) {
-        index_cache_head(buffer_reserve(piece, INDEX_CACHE_HEAD), w->revision);
-        piece->len = INDEX_CACHE_HEAD;
+        index_cache_head(buffer_reserve(chunk, INDEX_CACHE_HEAD), w->revision);
+        chunk->len = INDEX_CACHE_HEAD;
     }
     if (w->block.len == 0) {
         block_begin(&w->block);
@@ -242,12 +242,12 @@ bool index_writing_step(struct index_writing *w, size_t *budget, struct buffer *
         const struct index_key *key = index_walk_next(&w->walk);
         if (key == NULL) {
             w->over = true;
-            return emit_chunk(w, piece);
+            return emit_chunk(w, chunk);
         }
         fetch_next(&w->walk);
         put_key(w, key);
         if (w->block.len >= BLOCK_BYTES) {
-            return emit_chunk(w, piece);
+            return emit_chunk(w, chunk);
         }
     }
     return false;

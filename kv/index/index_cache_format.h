@@ -63,9 +63,9 @@ struct index_writing {
 };
 
 void index_writing_begin(struct index_writing *writing, const struct index *index, int64_t revision);
-/* Builds the cache's next chunk; each key costs one unit of *budget. True: the chunk is complete, and is in `piece`,
+/* Builds the cache's next chunk; each key costs one unit of *budget. True: the chunk is complete, and is in `chunk`,
  * which must start empty. index_writing_done then says whether it was the last. */
-bool index_writing_step(struct index_writing *writing, size_t *budget, struct buffer *piece);
+bool index_writing_step(struct index_writing *writing, size_t *budget, struct buffer *chunk);
 static inline bool index_writing_done(const struct index_writing *writing)
 {
     return writing->over;

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-enum { PIECE_BYTES = 1 << 20 };
+enum { CHUNK_BYTES = 1 << 20 };
 
 struct reading {
     bool (*read)(void *arg, uint8_t *to, size_t len);
@@ -126,10 +126,10 @@ static bool next_block(struct reading *r)
     r->block.len = 0;
     r->wrong = r->wrong || !r->read(r->arg, frame, sizeof frame);
     for (size_t left = r->wrong ? 0 : get_be64(frame) >> 32; left > 0 && !r->wrong;) {
-        size_t piece = left < PIECE_BYTES ? left : PIECE_BYTES;
-        r->wrong = !r->read(r->arg, buffer_reserve(&r->block, piece), piece);
-        r->block.len += piece;
-        left -= piece;
+        size_t chunk_bytes = left < CHUNK_BYTES ? left : CHUNK_BYTES;
+        r->wrong = !r->read(r->arg, buffer_reserve(&r->block, chunk_bytes), chunk_bytes);
+        r->block.len += chunk_bytes;
+        left -= chunk_bytes;
     }
     r->wrong = r->wrong || crc32c(0, r->block.data, r->block.len) != (uint32_t)get_be64(frame);
     r->at = r->block.data;

@@ -114,7 +114,7 @@ bool kv_index_cache_writing(const struct kv *kv)
 }
 
 /* Returns a compaction's tombstones as a chunk, which should be appended before its deletes are committed. */
-static bool take_tombstones(struct kv *kv, struct kv_cache_chunk *piece)
+static bool take_tombstones(struct kv *kv, struct kv_cache_chunk *chunk)
 {
     struct index_cache_writer *l = &kv->index_cache;
     bool more_come = kv->compactions.count > 0 && kv->compactions.phase == COMPACTION_MARK;
@@ -122,30 +122,30 @@ static bool take_tombstones(struct kv *kv, struct kv_cache_chunk *piece)
         return false;
     }
     index_tombstones_end(&l->tombstones);
-    *piece = (struct kv_cache_chunk){.kind = KV_CACHE_CHUNK_APPENDED, .bytes = l->tombstones};
+    *chunk = (struct kv_cache_chunk){.kind = KV_CACHE_CHUNK_APPENDED, .bytes = l->tombstones};
     l->tombstones = (struct buffer){0};
     return true;
 }
 
-bool kv_index_cache_step(struct kv *kv, size_t budget, struct kv_cache_chunk *piece)
+bool kv_index_cache_step(struct kv *kv, size_t budget, struct kv_cache_chunk *chunk)
 {
     struct index_cache_writer *l = &kv->index_cache;
     if (!l->open) {
-        return take_tombstones(kv, piece);
+        return take_tombstones(kv, chunk);
     }
-    piece->kind = l->first ? KV_CACHE_CHUNK_FIRST : KV_CACHE_CHUNK_NEXT;
-    if (!between_entries(kv) || !index_writing_step(&l->writing, &budget, &piece->bytes)) {
+    chunk->kind = l->first ? KV_CACHE_CHUNK_FIRST : KV_CACHE_CHUNK_NEXT;
+    if (!between_entries(kv) || !index_writing_step(&l->writing, &budget, &chunk->bytes)) {
         return false;
     }
-    piece->last = index_writing_done(&l->writing);
+    chunk->last = index_writing_done(&l->writing);
     l->first = false;
     return true;
 }
 
-void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *piece, bool kept)
+void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *chunk, bool kept)
 {
     struct index_cache_writer *l = &kv->index_cache;
-    if (piece->kind == KV_CACHE_CHUNK_APPENDED) {
+    if (chunk->kind == KV_CACHE_CHUNK_APPENDED) {
         if (!kept) {
             invalidate(kv);
         }
@@ -154,7 +154,7 @@ void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *piece, boo
     CHECK(l->open, "the index cache is not being written");
     if (!kept) {
         abandon(l);
-    } else if (piece->last) {
+    } else if (chunk->last) {
         l->revision = l->writing.revision;
         l->open = false;
         index_writing_end(&l->writing);

@@ -7,7 +7,7 @@
 #include "core/member/snapshot_stream.h"
 #include <stdlib.h>
 
-#define PIECE_BLOBS 8 /* keeps the worker's jobs short; no client waits for this snapshot */
+#define CHUNK_BLOBS 8 /* keeps the worker's jobs short; no client waits for this snapshot */
 
 struct outgoing_export {
     struct list node; /* in peers.snapshots */
@@ -102,7 +102,7 @@ void snapshot_send_start(struct peers *peers, const struct raft_message *message
     struct outgoing_export *snapshot = mem_zalloc(sizeof *snapshot);
     snapshot->peers = peers;
     snapshot->message = *message;
-    snapshot->feed = (struct snapshot_stream){.target = &target, .piece_blobs = PIECE_BLOBS};
+    snapshot->feed = (struct snapshot_stream){.target = &target, .chunk_blobs = CHUNK_BLOBS};
     list_push_back(&peers->snapshots, &snapshot->node);
     checkpoint_v2_json(core_kv(peers->member->core), &snapshot->v2);
     snapshot_stream_begin(&snapshot->feed, view);

@@ -205,7 +205,7 @@ static int save_v2_keys(struct convert *c)
 
 /* --- steps 6 to 8: link and rename -------------------------------------------------------------------------------- */
 
-static int sync_folder(struct convert *c)
+static int sync_directory(struct convert *c)
 {
     return dir_sync(c->config->snap_dir) == 0 ? 0 : refuse_errno(c, "cannot sync its directory");
 }
@@ -224,7 +224,7 @@ static int keep_original(struct convert *c)
         c->kept = arena_printf(&c->arena, "%s.%u", first, n);
     }
     FAILPOINT(convertAfterLink);
-    return sync_folder(c);
+    return sync_directory(c);
 }
 
 static bool disables_auth(const struct convert *c)

@@ -75,14 +75,14 @@ static int place(struct etcd_readable_file *file)
 }
 
 /* Drops the written data from the page cache: it is not read soon, and would evict the backend's pages. */
-static int write_piece(struct etcd_readable_file *file, struct bytes piece)
+static int write_chunk(struct etcd_readable_file *file, struct bytes chunk)
 {
-    int fd = file->next.fd, failed = write_all(fd, piece);
+    int fd = file->next.fd, failed = write_all(fd, chunk);
     off_t from = (off_t)file->next.written;
-    file->next.written += piece.len;
+    file->next.written += chunk.len;
     if (failed == 0 && !file->ending) {
         failed = writeback_file(fd, from, (off_t)file->next.written);
-        posix_fadvise(fd, from, (off_t)piece.len, POSIX_FADV_DONTNEED);
+        posix_fadvise(fd, from, (off_t)chunk.len, POSIX_FADV_DONTNEED);
     }
     return failed;
 }
@@ -93,9 +93,9 @@ int etcd_readable_file_step(struct etcd_readable_file *file)
         return plan(file);
     }
     size_t len;
-    uint8_t *piece = buffer_reserve(&file->next.piece, WRITEBACK_BYTES);
-    int progress = snapshot_export_read(file->next.export, piece, WRITEBACK_BYTES, &len);
-    int failed = progress < 0 ? 0 : write_piece(file, bytes_of(piece, len));
+    uint8_t *chunk = buffer_reserve(&file->next.chunk, WRITEBACK_BYTES);
+    int progress = snapshot_export_read(file->next.export, chunk, WRITEBACK_BYTES, &len);
+    int failed = progress < 0 ? 0 : write_chunk(file, bytes_of(chunk, len));
     return failed != 0 ? fail(file, failed) : progress == SNAPSHOT_DONE ? place(file) : progress;
 }
 
@@ -106,7 +106,7 @@ void etcd_readable_file_end(struct etcd_readable_file *file)
         deferred_unlink(file->next.path);
     }
     snapshot_export_free(file->next.export);
-    buffer_free(&file->next.piece);
+    buffer_free(&file->next.chunk);
     free(file->next.path);
     file->next = (typeof(file->next)){.fd = -1};
 }

@@ -20,7 +20,7 @@ struct etcd_readable_file {
     int held; /* descriptor of that snapshot; holds etcd's file lock until the process exits */
     struct {
         struct snapshot_export *export;
-        struct buffer piece;
+        struct buffer chunk;
         char *path;
         int fd;
         uint64_t index, written;

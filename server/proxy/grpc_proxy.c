@@ -143,13 +143,13 @@ static int make_pair(struct cli_call *call, const char **cert, const char **key)
 {
     struct arena *arena = &call->arena;
     struct url_list listen;
-    const char *folder = arena_printf(arena, "%s/fixtures/proxy", cli_string(call, "data-dir"));
+    const char *directory = arena_printf(arena, "%s/fixtures/proxy", cli_string(call, "data-dir"));
     const char *url = arena_printf(arena, "https://%s", cli_string(call, "listen-addr"));
     const char *error = url_list_parse(arena, url, &listen);
     if (error != NULL) {
         return cli_fail(CLI_ERROR, "%s", error);
     }
-    const struct auto_tls_pair made = auto_tls_pair(arena, folder, &listen, &(struct url_list){0},
+    const struct auto_tls_pair made = auto_tls_pair(arena, directory, &listen, &(struct url_list){0},
                                                     (uint64_t)cli_number(call, "self-signed-cert-validity"));
     *cert = made.cert_file;
     *key = made.key_file;

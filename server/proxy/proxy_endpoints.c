@@ -99,7 +99,7 @@ static void relay_metrics(struct proxy_pages *pages, struct http1_request *reque
 
 /* --- health ------------------------------------------------------------------------------------------------------- */
 
-struct question {
+struct health_check {
     struct http1_request *request; /* NULL if the client has disconnected */
 };
 
@@ -111,9 +111,9 @@ static bool is_healthy(enum grpc_code code, const char *text)
 
 static void on_answer(struct client_call *call, enum grpc_code code, const char *text)
 {
-    struct question *question = client_call_state(call);
-    struct http1_request *request = question->request;
-    free(question);
+    struct health_check *check = client_call_state(call);
+    struct http1_request *request = check->request;
+    free(check);
     if (request == NULL) {
         return;
     }
@@ -131,20 +131,20 @@ static void on_answer(struct client_call *call, enum grpc_code code, const char 
 
 static void on_health_abort(struct http1_request *request)
 {
-    ((struct question *)request->state)->request = NULL;
+    ((struct health_check *)request->state)->request = NULL;
 }
 
 static void ask_health(struct proxy_pages *pages, struct http1_request *request)
 {
     static const struct client_handler handler = {.on_end = on_answer};
-    struct question *question = mem_zalloc(sizeof *question);
+    struct health_check *check = mem_zalloc(sizeof *check);
     const struct client_metadata needs_leader = {"hasleader", bytes_str("true")};
     struct client_call_options options = {
-        .timeout_ms = HEALTH_MS, .metadata = &needs_leader, .metadata_count = 1, .state = question};
+        .timeout_ms = HEALTH_MS, .metadata = &needs_leader, .metadata_count = 1, .state = check};
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
     uint8_t key = 'a';
-    question->request = request;
-    request->state = question;
+    check->request = request;
+    request->state = check;
     request->on_abort = on_health_abort;
     range.key = (ProtobufCBinaryData){.data = &key, .len = 1};
     struct client_call *call = client_open(pages->members->client, "/etcdserverpb.KV/Range", &handler, &options);

@@ -26,73 +26,72 @@ static const char *headers(struct arena *arena, uint64_t cluster_id, uint64_t fr
 }
 
 /* Returns the reason that the peer gave for a refusal, or the request's error if the peer gave none. */
-static const char *refusal(const struct question *question, struct arena *arena)
+static const char *refusal(const struct ask_request *request, struct arena *arena)
 {
-    const struct bytes text = question->answer;
+    const struct bytes text = request->answer;
     size_t len = 0;
     while (len < text.len && len < MAX_REASON_BYTES && text.data[len] >= ' ' && text.data[len] <= '~') {
         len++;
     }
-    return len == 0 ? question->failure : arena_printf(arena, "%.*s", (int)len, (const char *)text.data);
+    return len == 0 ? request->failure : arena_printf(arena, "%.*s", (int)len, (const char *)text.data);
 }
 
 /* --- the survey --------------------------------------------------------------------------------------------------- */
 
-static const char *read_members(const struct question *question, struct arena *arena, struct survey_reply *reply)
+static const char *read_members(const struct ask_request *request, struct arena *arena, struct survey_reply *reply)
 {
     struct kv_member *members = NULL;
-    if (question->failure != NULL) {
-        return question->failure;
+    if (request->failure != NULL) {
+        return request->failure;
     }
-    if (members_json_read_list(question->answer, arena, &members, &reply->member_count) != 0) {
+    if (members_json_read_list(request->answer, arena, &members, &reply->member_count) != 0) {
         return "the response is not a member list";
     }
-    reply->cluster_id = question_number(question, "x-etcd-cluster-id");
+    reply->cluster_id = ask_number(request, "x-etcd-cluster-id");
     reply->members = members;
     return reply->cluster_id == 0 ? "the response has no cluster ID" : NULL;
 }
 
-static void read_status(const struct question *question, int64_t asked_ms, struct arena *arena,
+static void read_status(const struct ask_request *request, int64_t asked_ms, struct arena *arena,
                         struct survey_reply *reply)
 {
-    reply->has_status = question->status == 200;
-    reply->status_failure = reply->has_status || question->status == 404 ? NULL : refusal(question, arena);
+    reply->has_status = request->status == 200;
+    reply->status_failure = reply->has_status || request->status == 404 ? NULL : refusal(request, arena);
     if (reply->has_status) {
-        const struct bytes description = peer_description(question_header(question, PEER_DESCRIPTION_HEADER),
-                                                          arena_alloc(arena, PEER_DESCRIPTION_BYTES));
+        const struct bytes description =
+            peer_description(ask_header(request, PEER_DESCRIPTION_HEADER), arena_alloc(arena, PEER_DESCRIPTION_BYTES));
         reply->party = (struct takeover_party){
             (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, description, arena, NULL), asked_ms,
             clock_wall_ns() / 1000000 + 1};
         reply->status = (struct core_repair_status){
-            .member_id = question_number(question, REPAIR_MEMBER_HEADER),
-            .applied = question_number(question, REPAIR_APPLIED_HEADER),
-            .leader = question_number(question, REPAIR_LEADER_HEADER),
-            .history = question_number(question, HISTORY_HEADER),
-            .last = {question_number(question, REPAIR_LAST_INDEX_HEADER),
-                     question_number(question, REPAIR_LAST_TERM_HEADER)},
-            .revision = (int64_t)(question_number(question, REPAIR_REVISION_HEADER) & INT64_MAX),
-            .serves = question_number(question, REPAIR_SERVES_HEADER) != 0,
-            .heard = question_number(question, REPAIR_HEARD_HEADER) != 0,
-            .removed = question_number(question, REPAIR_REMOVED_HEADER) != 0,
-            .replaces_voter = question_number(question, REPAIR_REPLACES_VOTER_HEADER) != 0};
+            .member_id = ask_number(request, REPAIR_MEMBER_HEADER),
+            .applied = ask_number(request, REPAIR_APPLIED_HEADER),
+            .leader = ask_number(request, REPAIR_LEADER_HEADER),
+            .history = ask_number(request, HISTORY_HEADER),
+            .last = {ask_number(request, REPAIR_LAST_INDEX_HEADER), ask_number(request, REPAIR_LAST_TERM_HEADER)},
+            .revision = (int64_t)(ask_number(request, REPAIR_REVISION_HEADER) & INT64_MAX),
+            .serves = ask_number(request, REPAIR_SERVES_HEADER) != 0,
+            .heard = ask_number(request, REPAIR_HEARD_HEADER) != 0,
+            .removed = ask_number(request, REPAIR_REMOVED_HEADER) != 0,
+            .replaces_voter = ask_number(request, REPAIR_REPLACES_VOTER_HEADER) != 0};
     }
 }
 
 static void ask_once(const struct config *config, struct arena *arena, const struct survey_asker *asker,
                      struct survey_reply *replies, size_t count, bool patient)
 {
-    struct question *questions = arena_alloc(arena, count * sizeof *questions);
+    struct ask_request *requests = arena_alloc(arena, count * sizeof *requests);
     const uint64_t timeout_ms = config->election_timeout_ms + (patient ? PATIENT_MS : 1000);
     size_t asked = 0;
     for (size_t i = 0; i < count; i++) {
-        questions[i] = (struct question){.url = replies[i].url, .path = "/members"};
+        requests[i] = (struct ask_request){.url = replies[i].url, .path = "/members"};
     }
-    ask_peers(config, arena, questions, count, timeout_ms, NULL);
+    ask_peers(config, arena, requests, count, timeout_ms, NULL);
     for (size_t i = 0; i < count; i++) {
         struct survey_reply *reply = &replies[i];
-        reply->failure = read_members(&questions[i], arena, reply);
-        reply->untrusted = questions[i].untrusted;
-        reply->timed_out = questions[i].timed_out;
+        reply->failure = read_members(&requests[i], arena, reply);
+        reply->untrusted = requests[i].untrusted;
+        reply->timed_out = requests[i].timed_out;
         if (reply->failure != NULL && patient) {
             log_warn("failed to get cluster response",
                      log_str("address", arena_printf(arena, "%s/members", reply->url)),
@@ -103,14 +102,14 @@ static void ask_once(const struct config *config, struct arena *arena, const str
                 arena, "%s" REPAIR_RESTORED_HEADER ": %" PRIx64 "\r\n" REPAIR_RESTORED_WRITES_HEADER ": %d\r\n",
                 headers(arena, reply->cluster_id, asker->member_id, 0), asker->restored_address,
                 asker->restored_writes);
-            questions[asked++] = (struct question){.url = reply->url, .path = REPAIR_STATUS_PATH, .headers = lines};
+            requests[asked++] = (struct ask_request){.url = reply->url, .path = REPAIR_STATUS_PATH, .headers = lines};
         }
     }
     const int64_t asked_ms = clock_wall_ns() / 1000000 - 1; /* both sides round their times */
-    ask_peers(config, arena, questions, asked, timeout_ms, NULL);
+    ask_peers(config, arena, requests, asked, timeout_ms, NULL);
     for (size_t i = 0; i < count; i++) {
         if (replies[i].failure == NULL) {
-            read_status(questions++, asked_ms, arena, &replies[i]);
+            read_status(requests++, asked_ms, arena, &replies[i]);
         }
     }
 }
@@ -133,48 +132,49 @@ void peer_client_ask(const struct config *config, struct arena *arena, const str
 /* --- snapshot and replacement requests ---------------------------------------------------------------------------- */
 
 /* The request names the history that the survey found, in case another process has taken the peer's place since. */
-static struct question request_to(struct start *start, const struct survey_peer *peer, uint64_t from, const char *path)
+static struct ask_request request_to(struct start *start, const struct survey_peer *peer, uint64_t from,
+                                     const char *path)
 {
     const uint64_t fingerprint = start->kv != NULL ? kv_lineage(start->kv)->fingerprint : 0;
     const char *lines = arena_printf(
         &start->arena, "%sX-Kedge-Fingerprint: %" PRIx64 "\r\n" HISTORY_HEADER ": %" PRIx64 "\r\n",
         headers(&start->arena, start->facts.survey.cluster_id, from, peer->member->id), fingerprint, peer->history);
-    return (struct question){.url = peer->url, .path = path, .headers = lines};
+    return (struct ask_request){.url = peer->url, .path = path, .headers = lines};
 }
 
-static int refused(struct start *start, const struct question *question, char **reason)
+static int refused(struct start *start, const struct ask_request *request, char **reason)
 {
-    *reason = mem_strdup(refusal(question, &start->arena));
-    return question->status == REFUSAL_OFF || question->status == REFUSAL_DECLINED ? ERR_NOT_CAPABLE : ERR_AGAIN;
+    *reason = mem_strdup(refusal(request, &start->arena));
+    return request->status == REFUSAL_OFF || request->status == REFUSAL_DECLINED ? ERR_NOT_CAPABLE : ERR_AGAIN;
 }
 
 int peer_client_download(const struct config *config, struct start *start, const struct survey_peer *peer,
                          uint64_t min_index, struct raft_position *at, char **reason)
 {
     const char *path = arena_printf(&start->arena, REPAIR_SNAPSHOT_PATH "?min-index=%" PRIu64, min_index);
-    struct question question = request_to(start, peer, start->facts.files.self.node_id, path);
+    struct ask_request request = request_to(start, peer, start->facts.files.self.node_id, path);
     struct peer_download download = {
         .config = config, .snap_dir = start->settings.snap_dir, .min_index = min_index, .arena = &start->arena};
-    peer_download_run(&download, &question);
-    if (question.failure != NULL && download.frame.part >= FRAME_DATABASE && !download.failed_locally) {
+    peer_download_run(&download, &request);
+    if (request.failure != NULL && download.frame.part >= FRAME_DATABASE && !download.failed_locally) {
         log_warn("failed to download a snapshot", log_hex("remote-peer-id", peer->member->id),
-                 log_str("error", question.failure));
+                 log_str("error", request.failure));
     }
     *at = download.frame.at;
     peer_frame_free(&download.frame);
     if (download.failed_locally) {
-        *reason = mem_strdup(question.failure);
+        *reason = mem_strdup(request.failure);
         return ERR_NO_SPACE;
     }
-    return question.failure == NULL ? 0 : refused(start, &question, reason);
+    return request.failure == NULL ? 0 : refused(start, &request, reason);
 }
 
 int peer_client_replace(const struct config *config, struct start *start, const struct survey_peer *peer,
                         uint64_t old_id, char **reason)
 {
     const uint64_t request_timeout_ms = 5000 + 2 * config->election_timeout_ms;
-    struct question question = request_to(start, peer, old_id, REPAIR_REPLACE_PATH);
-    question.body = url_list_text(&start->arena, &config->initial_advertise_peer_urls);
-    ask_peers(config, &start->arena, &question, 1, 3 * request_timeout_ms, NULL); /* two Raft proposals */
-    return question.failure == NULL ? 0 : refused(start, &question, reason);
+    struct ask_request request = request_to(start, peer, old_id, REPAIR_REPLACE_PATH);
+    request.body = url_list_text(&start->arena, &config->initial_advertise_peer_urls);
+    ask_peers(config, &start->arena, &request, 1, 3 * request_timeout_ms, NULL); /* two Raft proposals */
+    return request.failure == NULL ? 0 : refused(start, &request, reason);
 }

@@ -114,21 +114,21 @@ static const char *commit(struct peer_download *download)
     return error == 0 ? NULL : disk_failure(download, error);
 }
 
-void peer_download_run(struct peer_download *download, struct question *question)
+void peer_download_run(struct peer_download *download, struct ask_request *request)
 {
     download->temporary = arena_printf(download->arena, "%s/tmp.repair", download->snap_dir);
     download->file = -1;
     download->begun_ms = now_ms();
-    question->receive = receive;
-    question->arg = download;
-    ask_peers(download->config, download->arena, question, 1,
+    request->receive = receive;
+    request->arg = download;
+    ask_peers(download->config, download->arena, request, 1,
               STALL_ELECTION_TIMEOUTS * download->config->election_timeout_ms, NULL);
-    if (question->failure == NULL) {
-        question->failure = commit(download);
+    if (request->failure == NULL) {
+        request->failure = commit(download);
     }
     if (download->file >= 0) {
         close(download->file);
-        if (question->failure != NULL) {
+        if (request->failure != NULL) {
             deferred_unlink(download->temporary);
         }
     }

@@ -23,6 +23,6 @@ struct peer_download {
 };
 
 /* Sends the request. Afterwards question->failure is NULL if the file is verified and durable. Otherwise no file is left. */
-void peer_download_run(struct peer_download *download, struct question *question);
+void peer_download_run(struct peer_download *download, struct ask_request *request);
 
 #endif

@@ -8,7 +8,7 @@
 #include "server/repair/peer_frame.h"
 #include <stdlib.h>
 
-#define PIECE_BLOBS 8 /* keeps the worker's jobs short, because clients' jobs wait behind them */
+#define CHUNK_BLOBS 8 /* keeps the worker's jobs short, because clients' jobs wait behind them */
 #define PADDING_EVERY_MS 100
 
 struct peer_upload {
@@ -133,7 +133,7 @@ int peer_upload_start(struct peer_upload **slot, struct member *member, struct h
     *upload = (struct peer_upload){.slot = slot,
                                    .member = member,
                                    .request = request,
-                                   .stream = {.target = &consumer, .piece_blobs = PIECE_BLOBS, .checksum = true},
+                                   .stream = {.target = &consumer, .chunk_blobs = CHUNK_BLOBS, .checksum = true},
                                    .timer = {.fire = send_padding},
                                    .to = to,
                                    .begun_ms = loop_now_ms(member->loop)};

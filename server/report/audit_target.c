@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #define PAGE 4096
-#define PIECE ((size_t)256 << 10) /* limit for one write to a file; under half the smallest max_bytes */
+#define CHUNK_BYTES ((size_t)256 << 10) /* limit for one write to a file; under half the smallest max_bytes */
 #define SOCKET "unix:"
 
 /* --- open, close -------------------------------------------------------------------------------------------------- */
@@ -99,9 +99,9 @@ static size_t write_stream(int fd, struct bytes lines, int *error)
 {
     size_t done = 0;
     while (done < lines.len && *error == 0) {
-        struct bytes piece = first_lines(bytes_skip(lines, done), PAGE);
-        *error = write_all(fd, piece);
-        done += *error == 0 ? piece.len : 0;
+        struct bytes chunk = first_lines(bytes_skip(lines, done), PAGE);
+        *error = write_all(fd, chunk);
+        done += *error == 0 ? chunk.len : 0;
     }
     return done;
 }
@@ -215,7 +215,7 @@ static int append(const struct audit_target *t, struct bytes bytes, uint64_t siz
     return error;
 }
 
-static int write_piece(struct audit_target *t, struct bytes lines)
+static int write_chunk(struct audit_target *t, struct bytes lines)
 {
     struct stat info;
     int error = find_end(t, &info);
@@ -236,9 +236,9 @@ static size_t write_file(struct audit_target *t, struct bytes lines, int *error)
 {
     size_t done = 0;
     while (done < lines.len && *error == 0) {
-        struct bytes piece = first_lines(bytes_skip(lines, done), PIECE);
-        *error = write_piece(t, piece);
-        done += *error == 0 ? piece.len : 0;
+        struct bytes chunk = first_lines(bytes_skip(lines, done), CHUNK_BYTES);
+        *error = write_chunk(t, chunk);
+        done += *error == 0 ? chunk.len : 0;
     }
     return done;
 }

@@ -83,11 +83,11 @@ static void compress_file(const char *path)
     FILE *from = fopen(path, "re");
     int fd = open(packed, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     gzFile to = fd < 0 ? NULL : gzdopen(fd, "w");
-    uint8_t piece[16384];
+    uint8_t chunk[16384];
     size_t n;
     bool good = from != NULL && to != NULL;
-    while (good && (n = fread(piece, 1, sizeof piece, from)) > 0) {
-        good = gzwrite(to, piece, (unsigned)n) == (int)n;
+    while (good && (n = fread(chunk, 1, sizeof chunk, from)) > 0) {
+        good = gzwrite(to, chunk, (unsigned)n) == (int)n;
     }
     good = good && ferror(from) == 0;
     good = to != NULL && gzclose(to) == Z_OK && good;
@@ -121,14 +121,14 @@ static bool is_older(const char *name, const char *stem, size_t stem_len, const 
 static void remove_old(const struct log_file *file)
 {
     const char *slash = strrchr(file->path, '/'), *name = slash == NULL ? file->path : slash + 1;
-    char *folder = slash == NULL ? mem_strdup(".") : mem_printf("%.*s/", (int)(slash - file->path), file->path);
+    char *directory = slash == NULL ? mem_strdup(".") : mem_printf("%.*s/", (int)(slash - file->path), file->path);
     int stem = stem_length(name);
     struct dirent **found;
-    int count = scandir(folder, &found, NULL, newest_first);
+    int count = scandir(directory, &found, NULL, newest_first);
     uint64_t kept = 0;
     for (int i = 0; i < count; i++) {
         if (is_older(found[i]->d_name, name, (size_t)stem, name + stem)) {
-            char *path = mem_printf("%s/%s", folder, found[i]->d_name);
+            char *path = mem_printf("%s/%s", directory, found[i]->d_name);
             struct stat info;
             bool aged = file->rotation.max_age_days > 0 && stat(path, &info) == 0 &&
                         (uint64_t)(time(NULL) - info.st_mtime) > file->rotation.max_age_days * DAY_S;
@@ -142,7 +142,7 @@ static void remove_old(const struct log_file *file)
     if (count >= 0) {
         free(found);
     }
-    free(folder);
+    free(directory);
 }
 
 /* --- the file ----------------------------------------------------------------------------------------------------- */

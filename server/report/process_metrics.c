@@ -37,13 +37,13 @@ static double open_descriptors(void)
     if (stat("/proc/self/fd", &stat_of) == 0 && stat_of.st_size > 0) {
         return (double)stat_of.st_size;
     }
-    DIR *folder = opendir("/proc/self/fd");
+    DIR *directory = opendir("/proc/self/fd");
     double count = -3; /* excludes ".", ".." and the directory's own descriptor */
-    while (folder != NULL && readdir(folder) != NULL) {
+    while (directory != NULL && readdir(directory) != NULL) {
         count++;
     }
-    if (folder != NULL) {
-        closedir(folder);
+    if (directory != NULL) {
+        closedir(directory);
     }
     return count < 0 ? 0 : count;
 }

@@ -111,13 +111,13 @@ const char *auto_tls_check_years(uint64_t years)
                                 : NULL;
 }
 
-struct auto_tls_pair auto_tls_pair(struct arena *arena, const char *folder, const struct url_list *urls,
+struct auto_tls_pair auto_tls_pair(struct arena *arena, const char *directory, const struct url_list *urls,
                                    const struct url_list *more, uint64_t years)
 {
-    const struct auto_tls_pair files = {.cert_file = arena_printf(arena, "%s/cert.pem", folder),
-                                        .key_file = arena_printf(arena, "%s/key.pem", folder)};
+    const struct auto_tls_pair files = {.cert_file = arena_printf(arena, "%s/cert.pem", directory),
+                                        .key_file = arena_printf(arena, "%s/key.pem", directory)};
     if (dir_make_parents(files.cert_file) != 0) {
-        give_up(folder);
+        give_up(directory);
     }
     if (access(files.cert_file, F_OK) != 0 || access(files.key_file, F_OK) != 0) {
         make_pair(arena, &files, urls, more, (int)years * 365);
@@ -142,8 +142,8 @@ static void prepare_side(struct config *c, struct config_tls *tls, const struct 
                  log_str("side", side),
                  log_str("advice", "to use them, also set a certificate and a key for this side"));
     }
-    const char *folder = arena_printf(arena, "%s/fixtures/%s", c->data_dir, side);
-    const struct auto_tls_pair files = auto_tls_pair(arena, folder, urls, more, c->self_signed_cert_validity);
+    const char *directory = arena_printf(arena, "%s/fixtures/%s", c->data_dir, side);
+    const struct auto_tls_pair files = auto_tls_pair(arena, directory, urls, more, c->self_signed_cert_validity);
     *tls = (struct config_tls){.automatic = true,
                                .cert_file = files.cert_file,
                                .key_file = files.key_file,

@@ -12,7 +12,7 @@ const char *auto_tls_check_years(uint64_t years);
 struct auto_tls_pair {
     const char *cert_file, *key_file;
 };
-struct auto_tls_pair auto_tls_pair(struct arena *arena, const char *folder, const struct url_list *urls,
+struct auto_tls_pair auto_tls_pair(struct arena *arena, const char *directory, const struct url_list *urls,
                                    const struct url_list *more, uint64_t years);
 
 /* Generates the requested key pairs in <data_dir>/fixtures/ if they are missing, and replaces the TLS settings of

@@ -6,7 +6,7 @@
 #include "server/config/config.h"
 
 /* One request and its result. The caller zeroes it and sets at least url and path. */
-struct question {
+struct ask_request {
     const char *url, *path;
     const char *headers; /* extra header lines, each ending in "\r\n"; NULL = none */
     const char *body;    /* sent with POST; NULL = use GET */
@@ -28,12 +28,12 @@ struct question {
 
 /* Sends all requests in parallel, so that the timeouts of dead members overlap. Returns when all have finished, or as
  * soon as `enough` (which may be NULL) returns true for a result. */
-void ask_peers(const struct config *c, struct arena *arena, struct question *questions, size_t count,
-               uint64_t timeout_ms, bool (*enough)(const struct question *question));
+void ask_peers(const struct config *c, struct arena *arena, struct ask_request *requests, size_t count,
+               uint64_t timeout_ms, bool (*enough)(const struct ask_request *request));
 
 /* The value of a response header; empty if there is none. */
-struct bytes question_header(const struct question *question, const char *name);
+struct bytes ask_header(const struct ask_request *request, const char *name);
 /* A response header parsed as a hexadecimal number; 0 if it is absent or malformed. */
-uint64_t question_number(const struct question *question, const char *name);
+uint64_t ask_number(const struct ask_request *request, const char *name);
 
 #endif

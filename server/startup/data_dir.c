@@ -21,20 +21,20 @@
 /* Returns advice on how to give this process access to the directory `top`. */
 static const char *remedy(struct arena *arena, const struct permission *lacking, const char *top)
 {
-    const char *folder = shell_quote(arena, top), *refusing = shell_quote(arena, lacking->path);
+    const char *directory = shell_quote(arena, top), *refusing = shell_quote(arena, lacking->path);
     unsigned user = getuid(), group = getgid();
     bool above = strncmp(lacking->path, top, strlen(top)) != 0;
     if (lacking->read_only) {
         return "mount it read-write";
     }
     if (lacking->own) {
-        return arena_printf(arena, "run `chmod -R u+rwX %s`", above ? refusing : folder);
+        return arena_printf(arena, "run `chmod -R u+rwX %s`", above ? refusing : directory);
     }
     if (above && access(top, F_OK) != 0 && errno == ENOENT) {
-        return arena_printf(arena, "as root, run `mkdir -p %s && chown %u:%u %s`", folder, user, group, folder);
+        return arena_printf(arena, "as root, run `mkdir -p %s && chown %u:%u %s`", directory, user, group, directory);
     }
     return above ? arena_printf(arena, "as root, run `chmod o+x %s`", refusing)
-                 : arena_printf(arena, "as root, run `chown -R %u:%u %s`", user, group, folder);
+                 : arena_printf(arena, "as root, run `chown -R %u:%u %s`", user, group, directory);
 }
 
 /* `path` is inside the directory `top`, and `flag` is the flag that sets `top`. */

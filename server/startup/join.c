@@ -17,37 +17,37 @@
 
 /* --- one request to several members ------------------------------------------------------------------------------- */
 
-static struct question *ask(struct config *c, const char *const *urls, size_t count, const char *path,
-                            uint64_t timeout_ms, bool (*enough)(const struct question *question))
+static struct ask_request *ask(struct config *c, const char *const *urls, size_t count, const char *path,
+                               uint64_t timeout_ms, bool (*enough)(const struct ask_request *request))
 {
-    struct question *questions = arena_alloc(&c->arena, (count + 1) * sizeof *questions);
+    struct ask_request *requests = arena_alloc(&c->arena, (count + 1) * sizeof *requests);
     for (size_t i = 0; i < count; i++) {
-        questions[i] = (struct question){.url = urls[i], .path = path};
+        requests[i] = (struct ask_request){.url = urls[i], .path = path};
     }
-    ask_peers(c, &c->arena, questions, count, timeout_ms, enough);
-    return questions;
+    ask_peers(c, &c->arena, requests, count, timeout_ms, enough);
+    return requests;
 }
 
 /* kedge publishes itself with an entry that etcd 3.4 does not know. Members that apply it panic, also after a restart.
  * Returns NULL, or the error if a response to /version shows such a server or cluster. */
-static const char *check_too_old(struct config *c, const struct question *questions, size_t count)
+static const char *check_too_old(struct config *c, const struct ask_request *requests, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         unsigned major, minor;
-        if (!questions[i].over || questions[i].failure != NULL) {
+        if (!requests[i].over || requests[i].failure != NULL) {
             continue;
         }
-        bool server = kv_parse_version_response(questions[i].answer, "etcdserver", &major, &minor) && major == 3 &&
+        bool server = kv_parse_version_response(requests[i].answer, "etcdserver", &major, &minor) && major == 3 &&
                       minor < VERSION_OLDEST_MINOR;
         /* Every cluster has version 3.0 until its leader has heard from all members. */
-        if (server || (kv_parse_version_response(questions[i].answer, "etcdcluster", &major, &minor) && major == 3 &&
+        if (server || (kv_parse_version_response(requests[i].answer, "etcdcluster", &major, &minor) && major == 3 &&
                        minor > 0 && minor < VERSION_OLDEST_MINOR)) {
             return arena_printf(&c->arena,
                                 "the member at %s %s %u.%u, and kedge can only share a cluster with etcd 3.5 or later. "
                                 "If you added this member, remove it with `etcdctl member remove`. Then upgrade all "
                                 "members to etcd 3.5, or restore a snapshot into a new cluster with `kedgeutl snapshot "
                                 "restore`",
-                                questions[i].url, server ? "runs etcd" : "reports the cluster version", major, minor);
+                                requests[i].url, server ? "runs etcd" : "reports the cluster version", major, minor);
         }
     }
     return NULL;
@@ -72,9 +72,9 @@ const char *join_initial_cluster(struct config *c, const struct survey *cluster)
     return text;
 }
 
-static bool has_response(const struct question *question)
+static bool has_response(const struct ask_request *request)
 {
-    return question->failure == NULL;
+    return request->failure == NULL;
 }
 
 /* Go's %v of the cluster, which is part of etcd's message. */
@@ -178,28 +178,28 @@ static const char *right_flags(struct config *c, const struct survey *cluster)
 /* A cluster that is one minor version newer than this binary may be joined while a downgrade is enabled. */
 static bool downgrading(struct config *c, const char *url)
 {
-    const struct question *question = ask(c, &url, 1, "/downgrade/enabled", MEMBERS_TIMEOUT_MS, NULL);
-    return question->failure == NULL && bytes_equal(question->answer, bytes_str("true"));
+    const struct ask_request *request = ask(c, &url, 1, "/downgrade/enabled", MEMBERS_TIMEOUT_MS, NULL);
+    return request->failure == NULL && bytes_equal(request->answer, bytes_str("true"));
 }
 
 enum version { VERSION_UNKNOWN, VERSION_GOOD, VERSION_BAD };
 
 /* Checks the cluster version that a member reports, using the first of its URLs that responded. */
-static enum version judge(struct config *c, const struct kv_member *member, const struct question *questions)
+static enum version judge(struct config *c, const struct kv_member *member, const struct ask_request *requests)
 {
     unsigned major, minor;
     for (size_t i = 0; i < member->peer_url_count; i++) {
-        const struct question *question = &questions[i];
-        if (question->failure != NULL) {
-            log_warn("failed to reach the peer URL", log_str("address", question->url),
-                     log_hex("remote-member-id", member->id), log_str("error", question->failure));
+        const struct ask_request *request = &requests[i];
+        if (request->failure != NULL) {
+            log_warn("failed to reach the peer URL", log_str("address", request->url),
+                     log_hex("remote-member-id", member->id), log_str("error", request->failure));
             continue;
         }
-        if (!kv_parse_version_response(question->answer, "etcdcluster", &major, &minor)) {
+        if (!kv_parse_version_response(request->answer, "etcdcluster", &major, &minor)) {
             return VERSION_UNKNOWN;
         }
         bool good =
-            major == 3 && (minor <= VERSION_MINOR || (minor == VERSION_MINOR + 1 && downgrading(c, question->url)));
+            major == 3 && (minor <= VERSION_MINOR || (minor == VERSION_MINOR + 1 && downgrading(c, request->url)));
         return good ? VERSION_GOOD : VERSION_BAD;
     }
     return VERSION_UNKNOWN;
@@ -230,8 +230,8 @@ static const char *check_versions(struct config *c, const struct survey *cluster
     size_t count;
     bool one = false;
     const char **urls = other_urls(c, cluster, id, &count);
-    const struct question *questions = ask(c, urls, count, "/version", 5000 + 2 * c->election_timeout_ms, NULL);
-    const char *too_old = check_too_old(c, questions, count);
+    const struct ask_request *requests = ask(c, urls, count, "/version", 5000 + 2 * c->election_timeout_ms, NULL);
+    const char *too_old = check_too_old(c, requests, count);
     if (too_old != NULL) {
         return too_old;
     }
@@ -240,8 +240,8 @@ static const char *check_versions(struct config *c, const struct survey *cluster
         if (member->id == id) {
             continue;
         }
-        enum version version = judge(c, member, questions);
-        questions += member->peer_url_count;
+        enum version version = judge(c, member, requests);
+        requests += member->peer_url_count;
         if (version == VERSION_BAD) {
             log_warn("cluster version of remote member is not compatible", log_hex("remote-member-id", member->id));
             return incompatible;

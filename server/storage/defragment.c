@@ -8,13 +8,13 @@
 #include "base/os/clock.h"
 #include <stdlib.h>
 
-#define FIRST_PIECE_BYTES ((size_t)1 << 20)
+#define FIRST_CHUNK_BYTES ((size_t)1 << 20)
 
 void defragment_begin(struct defragment *d, const struct generation_config *config, struct backend *backend)
 {
     *d = (struct defragment){.config = config,
                              .from = backend,
-                             .piece_bytes = FIRST_PIECE_BYTES,
+                             .chunk_bytes = FIRST_CHUNK_BYTES,
                              .before = backend_stats(backend),
                              .begun_ns = clock_monotonic_ns()};
     backend_lmdb_hold_size(backend, true);
@@ -68,8 +68,8 @@ bool defragment_catch_up(struct defragment *d, struct core_defragment *out, int 
     bool same = false;
     *error = 0;
     if (d->error == 0) {
-        d->error = backend_follow_step(&d->follow, d->from, d->copy, d->piece_bytes, &same);
-        d->piece_bytes *= 2;
+        d->error = backend_follow_step(&d->follow, d->from, d->copy, d->chunk_bytes, &same);
+        d->chunk_bytes *= 2;
     }
     if (d->error == 0 && !same) {
         return false;

@@ -19,7 +19,7 @@ struct defragment {
     const struct generation_config *config;
     struct backend *from, *copy; /* from is NULL unless a defragmentation is running */
     struct backend_follow follow;
-    size_t piece_bytes;
+    size_t chunk_bytes;
     struct backend_stats before;
     uint64_t begun_ns;
     int error;

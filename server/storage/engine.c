@@ -265,9 +265,9 @@ static void *worker_thread(void *arg)
     return NULL;
 }
 
-static int write_index_cache(struct core_env *env, const struct kv_cache_chunk *piece)
+static int write_index_cache(struct core_env *env, const struct kv_cache_chunk *chunk)
 {
-    return index_cache_file_append(&container_of(env, struct engine, env)->index_cache_reading, piece);
+    return index_cache_file_append(&container_of(env, struct engine, env)->index_cache_reading, chunk);
 }
 
 /* --- generations -------------------------------------------------------------------------------------------------- */

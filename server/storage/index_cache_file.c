@@ -34,7 +34,7 @@ static char *path_of(const char *snap_dir, const char *ending)
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
-static bool read_piece(void *arg, uint8_t *to, size_t len)
+static bool read_chunk(void *arg, uint8_t *to, size_t len)
 {
     const struct index_cache_reading *saved = arg;
     while (len > 0) {
@@ -51,7 +51,7 @@ static bool read_piece(void *arg, uint8_t *to, size_t len)
 static void *run(void *arg)
 {
     struct index_cache_reading *saved = arg;
-    saved->cache = index_cache_read(read_piece, saved);
+    saved->cache = index_cache_read(read_chunk, saved);
     return NULL;
 }
 
@@ -128,10 +128,10 @@ static bool has_space(const struct index_cache_file *file, size_t bytes)
 }
 
 /* Paces the writeback, because the WAL is on the same disk. */
-static int write_new(struct index_cache_file *file, struct bytes piece)
+static int write_new(struct index_cache_file *file, struct bytes chunk)
 {
-    int error = has_space(file, piece.len) ? write_all(file->fd, piece) : ENOSPC;
-    file->written += (int64_t)piece.len;
+    int error = has_space(file, chunk.len) ? write_all(file->fd, chunk) : ENOSPC;
+    file->written += (int64_t)chunk.len;
     if (error == 0 && !file->ending && file->written - file->settled >= WRITEBACK_BYTES) {
         error = writeback_file(file->fd, file->settled, file->written);
         file->settled = file->written;
@@ -152,11 +152,11 @@ static int place_new(struct index_cache_file *file)
     return error;
 }
 
-static int write_behind(const struct index_cache_file *file, struct bytes piece)
+static int write_behind(const struct index_cache_file *file, struct bytes chunk)
 {
     char *path = path_of(file->snap_dir, "");
     int fd = pinned_dir_open(path, O_WRONLY | O_APPEND | O_CLOEXEC, 0);
-    int error = fd < 0 ? errno : write_all(fd, piece);
+    int error = fd < 0 ? errno : write_all(fd, chunk);
     if (fd >= 0) {
         close(fd);
     }
@@ -167,23 +167,23 @@ static int write_behind(const struct index_cache_file *file, struct bytes piece)
     return error;
 }
 
-static int keep(struct index_cache_file *file, const struct kv_cache_chunk *piece)
+static int keep(struct index_cache_file *file, const struct kv_cache_chunk *chunk)
 {
-    struct bytes bytes = buffer_bytes(&piece->bytes);
-    if (piece->kind == KV_CACHE_CHUNK_APPENDED) {
+    struct bytes bytes = buffer_bytes(&chunk->bytes);
+    if (chunk->kind == KV_CACHE_CHUNK_APPENDED) {
         return write_behind(file, bytes);
     }
-    if (piece->kind == KV_CACHE_CHUNK_FIRST) {
+    if (chunk->kind == KV_CACHE_CHUNK_FIRST) {
         index_cache_file_close(file);
     }
     int error = file->open ? 0 : open_new(file);
     error = error != 0 ? error : write_new(file, bytes);
-    return error != 0 || !piece->last ? error : place_new(file);
+    return error != 0 || !chunk->last ? error : place_new(file);
 }
 
-int index_cache_file_append(struct index_cache_file *file, const struct kv_cache_chunk *piece)
+int index_cache_file_append(struct index_cache_file *file, const struct kv_cache_chunk *chunk)
 {
-    int error = keep(file, piece);
+    int error = keep(file, chunk);
     if (error != 0) {
         log_info("failed to save the index cache; the next start will be slower", log_str("path", file->snap_dir),
                  log_str("error", strerror(error)));
@@ -206,17 +206,17 @@ void index_cache_file_close(struct index_cache_file *file)
 void index_cache_file_write(const char *snap_dir, struct kv *kv)
 {
     struct index_cache_file file = {.snap_dir = snap_dir, .ending = true};
-    struct kv_cache_chunk piece = {0};
+    struct kv_cache_chunk chunk = {0};
     bool kept = true;
     kv_index_cache_stop(kv); /* abandon a cache in progress: its first chunks went to another file */
     if (kv_all_stored(kv) && kv_index_cache_due(kv, true)) {
         kv_index_cache_begin(kv);
     }
-    while (kept && kv_index_cache_step(kv, SIZE_MAX, &piece)) {
-        kept = index_cache_file_append(&file, &piece) == 0;
-        kv_index_cache_state(kv, &piece, kept);
-        buffer_free(&piece.bytes);
-        piece = (struct kv_cache_chunk){0};
+    while (kept && kv_index_cache_step(kv, SIZE_MAX, &chunk)) {
+        kept = index_cache_file_append(&file, &chunk) == 0;
+        kv_index_cache_state(kv, &chunk, kept);
+        buffer_free(&chunk.bytes);
+        chunk = (struct kv_cache_chunk){0};
     }
 }
 

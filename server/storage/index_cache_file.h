@@ -37,7 +37,7 @@ struct index_cache_file {
 };
 
 /* Writes a chunk. An error is logged. The previous cache then remains, unless the chunk was being appended to it. */
-int index_cache_file_append(struct index_cache_file *file, const struct kv_cache_chunk *piece);
+int index_cache_file_append(struct index_cache_file *file, const struct kv_cache_chunk *chunk);
 void index_cache_file_close(struct index_cache_file *file); /* removes an incomplete cache, if any */
 
 /* Writes the cache at shutdown. Leaves no cache if the database lacks applied changes. */

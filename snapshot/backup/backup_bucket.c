@@ -354,24 +354,24 @@ static int send_part(struct bucket *b)
     return 0;
 }
 
-static void remember_tail(struct bucket *b, struct bytes piece)
+static void remember_tail(struct bucket *b, struct bytes chunk)
 {
-    size_t len = piece.len < TAIL_BYTES ? piece.len : TAIL_BYTES;
+    size_t len = chunk.len < TAIL_BYTES ? chunk.len : TAIL_BYTES;
     if (len > 0) {
         memmove(b->tail, b->tail + len, TAIL_BYTES - len);
-        memcpy(b->tail + TAIL_BYTES - len, piece.data + piece.len - len, len);
+        memcpy(b->tail + TAIL_BYTES - len, chunk.data + chunk.len - len, len);
     }
 }
 
-static int write_part(struct backup_target *target, struct bytes piece)
+static int write_part(struct backup_target *target, struct bytes chunk)
 {
     struct bucket *b = of(target);
     int error = 0;
-    remember_tail(b, piece);
-    while (piece.len > 0 && error == 0) {
-        size_t available = PART_BYTES - b->part.len, n = piece.len < available ? piece.len : available;
-        buffer_append(&b->part, piece.data, n);
-        piece = bytes_skip(piece, n);
+    remember_tail(b, chunk);
+    while (chunk.len > 0 && error == 0) {
+        size_t available = PART_BYTES - b->part.len, n = chunk.len < available ? chunk.len : available;
+        buffer_append(&b->part, chunk.data, n);
+        chunk = bytes_skip(chunk, n);
         error = b->part.len == PART_BYTES ? send_part(b) : 0;
     }
     return error;

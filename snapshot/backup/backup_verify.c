@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #define STEP_ROWS 10000
-#define PIECE ((size_t)256 << 10)
+#define CHUNK_BYTES ((size_t)256 << 10)
 
 static bool is_cancelled(const atomic_bool *cancel)
 {
@@ -68,17 +68,17 @@ int backup_verify(struct backup_target *target, const char *name, const struct a
 
 static int digest(struct snapshot_source *source, const atomic_bool *cancel, EVP_MD_CTX *context, int *number)
 {
-    uint8_t *piece = mem_alloc(PIECE);
+    uint8_t *chunk = mem_alloc(CHUNK_BYTES);
     int error = 0;
     for (uint64_t at = 0; at < source->size && error == 0;) {
-        size_t len = source->size - at < PIECE ? (size_t)(source->size - at) : PIECE;
-        error = is_cancelled(cancel) ? ERR_STOPPED : source->read(source, at, piece, len, number);
+        size_t len = source->size - at < CHUNK_BYTES ? (size_t)(source->size - at) : CHUNK_BYTES;
+        error = is_cancelled(cancel) ? ERR_STOPPED : source->read(source, at, chunk, len, number);
         if (error == 0) {
-            CHECK(EVP_DigestUpdate(context, piece, len) == 1);
+            CHECK(EVP_DigestUpdate(context, chunk, len) == 1);
         }
         at += len;
     }
-    free(piece);
+    free(chunk);
     return error;
 }
 

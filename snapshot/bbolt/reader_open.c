@@ -148,12 +148,12 @@ int reader_checksum_step(struct snapshot_reader *r)
     for (int i = 0; i < SLICES && r->digested < r->snapshot_bytes; i++) {
         uint64_t left = r->snapshot_bytes - r->digested;
         size_t len = left < READER_WINDOW ? (size_t)left : READER_WINDOW;
-        struct bytes piece;
-        int error = reader_fetch(r, r->digested, len, &piece);
+        struct bytes chunk;
+        int error = reader_fetch(r, r->digested, len, &chunk);
         if (error != 0) {
             return error;
         }
-        CHECK(EVP_DigestUpdate(r->digest, piece.data, piece.len) == 1);
+        CHECK(EVP_DigestUpdate(r->digest, chunk.data, chunk.len) == 1);
         r->digested += len;
     }
     return r->digested < r->snapshot_bytes ? SNAPSHOT_MORE : checksum_end(r);

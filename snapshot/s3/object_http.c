@@ -25,7 +25,7 @@ struct object_http {
     const atomic_bool *stop;
     atomic_uint *moved;
 
-    const struct object_http_request *question;
+    const struct object_http_request *request;
     struct arena arena; /* for the current request */
     struct buffer answer;
     uint64_t taken; /* response bytes passed to `take` so far */
@@ -44,7 +44,7 @@ static void fail(struct object_http *http, const char *why)
 static void on_data(struct http1_client *client, struct bytes data)
 {
     struct object_http *http = client->owner;
-    const struct object_http_request *q = http->question;
+    const struct object_http_request *q = http->request;
     const char *why = NULL;
     if (q->take != NULL && client->status / 100 == 2) {
         why = q->take(q->owner, http->taken, data);
@@ -171,23 +171,23 @@ static void wait(struct object_http *http)
     }
 }
 
-const char *object_http_send(struct object_http *http, const struct object_http_request *question)
+const char *object_http_send(struct object_http *http, const struct object_http_request *request)
 {
-    http->question = question;
+    http->request = request;
     http->answer.len = 0;
     http->taken = 0;
     http->failure[0] = '\0';
     http->done = http->refused = false;
     http->client.status = 0;
     loop_step(&http->loop, 0); /* notices a connection that was closed meanwhile, and updates the loop's clock */
-    const char *error = object_http_stopped(http) ? "the operation was canceled" : begin(http, question);
+    const char *error = object_http_stopped(http) ? "the operation was canceled" : begin(http, request);
     if (error != NULL && error != http->failure) {
         fail(http, error);
     }
     http->refused = http->refused || error != NULL; /* a bad proxy URL or CA bundle stays bad */
     wait(http);
     arena_reset(&http->arena);
-    http->question = NULL;
+    http->request = NULL;
     return http->failure[0] == '\0' ? NULL : http->failure;
 }
 

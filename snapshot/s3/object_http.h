@@ -19,7 +19,7 @@ struct object_http_request {
     bool brief;         /* best effort: time out after a few seconds in total */
     /* May be NULL. Receives the body of a 2xx response in chunks, without a size limit. offset: within the body.
      * Returns NULL, or the reason to abort. */
-    const char *(*take)(void *owner, uint64_t offset, struct bytes piece);
+    const char *(*take)(void *owner, uint64_t offset, struct bytes chunk);
     void *owner;
 };
 
@@ -30,7 +30,7 @@ struct object_http *object_http_new(const atomic_bool *stop, atomic_uint *moved)
 void object_http_free(struct object_http *http); /* NULL is allowed */
 
 /* NULL if a complete response arrived. Otherwise the error, which is valid until the next request. */
-const char *object_http_send(struct object_http *http, const struct object_http_request *question);
+const char *object_http_send(struct object_http *http, const struct object_http_request *request);
 
 /* The failure is permanent (a wrong setting, an untrusted certificate, an oversized response): a retry cannot help. */
 bool object_http_refused(const struct object_http *http);

@@ -87,13 +87,13 @@ struct download {
     int error_number;
 };
 
-static const char *take(void *owner, uint64_t offset, struct bytes piece)
+static const char *take(void *owner, uint64_t offset, struct bytes chunk)
 {
     struct download *d = owner;
     bool is_range = object_store_status(d->store) == 206; /* otherwise the server ignored the range */
     uint64_t at = (is_range ? d->from : 0) + offset;
-    while (piece.len > 0) {
-        ssize_t n = pwrite(d->fd, piece.data, piece.len, (off_t)at);
+    while (chunk.len > 0) {
+        ssize_t n = pwrite(d->fd, chunk.data, chunk.len, (off_t)at);
         if (n < 0 && errno == EINTR) {
             continue;
         }
@@ -101,7 +101,7 @@ static const char *take(void *owner, uint64_t offset, struct bytes piece)
             d->error_number = n < 0 ? errno : EIO;
             return "cannot write the downloaded data";
         }
-        piece = bytes_skip(piece, (size_t)n);
+        chunk = bytes_skip(chunk, (size_t)n);
         at += (uint64_t)n;
     }
     d->size = at;

@@ -37,7 +37,7 @@ struct object_request {
     size_t most;        /* the size limit of the response */
     unsigned patient_s; /* this and the fields below are as in object_http_request */
     bool brief;         /* also disables retries */
-    const char *(*take)(void *owner, uint64_t offset, struct bytes piece);
+    const char *(*take)(void *owner, uint64_t offset, struct bytes chunk);
     void *owner;
 };
 

@@ -60,9 +60,9 @@ static int take_keys(struct object_credentials *c, bool (*parse)(struct bytes, s
 /* --- requests ----------------------------------------------------------------------------------------------------- */
 
 /* Sends a request. Returns 0 for status 200, ERR_AGAIN for a transient failure, or ERR_INVALID. */
-static int ask(struct object_credentials *c, const struct object_http_request *question, const char *from)
+static int ask(struct object_credentials *c, const struct object_http_request *request, const char *from)
 {
-    const char *failure = object_http_send(c->http, question);
+    const char *failure = object_http_send(c->http, request);
     int status = object_http_status(c->http);
     if (failure != NULL) {
         return credentials_refuse(c, object_http_refused(c->http) ? ERR_INVALID : ERR_AGAIN, "%s: %s", from, failure);
@@ -126,7 +126,7 @@ int credentials_web_identity(struct object_credentials *c, const char *region, s
     int error = credentials_read(c, path, &token) ? 0 : ERR_INVALID;
     if (error == 0) {
         print_exchange(&body, credentials_variable("AWS_ROLE_ARN"), buffer_bytes(&token));
-        const struct object_http_request question = {
+        const struct object_http_request request = {
             .place = &place,
             .method = "POST",
             .target = *rest == '\0' ? "/" : rest,
@@ -134,7 +134,7 @@ int credentials_web_identity(struct object_credentials *c, const char *region, s
             .body = buffer_bytes(&body),
             .most = ANSWER_MAX,
             .patient_s = PATIENT_S};
-        error = ask(c, &question, url);
+        error = ask(c, &request, url);
     }
     if (error == 0) {
         error = take_keys(c, parse_sts, url, out);
@@ -203,14 +203,14 @@ int credentials_container(struct object_credentials *c, struct credentials_keys 
         return bad_url(c, &arena, wrong);
     }
     int error = print_authorization(c, &headers);
-    const struct object_http_request question = {.place = &place,
-                                                 .method = "GET",
-                                                 .target = *rest == '\0' ? "/" : rest,
-                                                 .headers = buffer_bytes(&headers),
-                                                 .most = ANSWER_MAX,
-                                                 .direct = true,
-                                                 .patient_s = PATIENT_S};
-    error = error != 0 ? error : ask(c, &question, url);
+    const struct object_http_request request = {.place = &place,
+                                                .method = "GET",
+                                                .target = *rest == '\0' ? "/" : rest,
+                                                .headers = buffer_bytes(&headers),
+                                                .most = ANSWER_MAX,
+                                                .direct = true,
+                                                .patient_s = PATIENT_S};
+    error = error != 0 ? error : ask(c, &request, url);
     error = error != 0 ? error : take_keys(c, credentials_parse_json, url, out);
     buffer_free(&headers);
     arena_free(&arena);
@@ -231,21 +231,21 @@ int credentials_imds(struct object_credentials *c, struct credentials_keys *out)
     if (wrong != NULL) {
         return bad_url(c, &arena, arena_printf(&arena, "AWS_EC2_METADATA_SERVICE_ENDPOINT: %s", wrong));
     }
-    struct object_http_request question = {.place = &place,
-                                           .method = "PUT",
-                                           .target = "/latest/api/token",
-                                           .headers = bytes_str("X-aws-ec2-metadata-token-ttl-seconds: 21600\r\n"),
-                                           .most = ANSWER_MAX,
-                                           .direct = true,
-                                           .patient_s = PATIENT_S};
-    int error = ask(c, &question, url);
+    struct object_http_request request = {.place = &place,
+                                          .method = "PUT",
+                                          .target = "/latest/api/token",
+                                          .headers = bytes_str("X-aws-ec2-metadata-token-ttl-seconds: 21600\r\n"),
+                                          .most = ANSWER_MAX,
+                                          .direct = true,
+                                          .patient_s = PATIENT_S};
+    int error = ask(c, &request, url);
     if (error == 0) {
         struct bytes token = object_http_body(c->http);
-        question.method = "GET";
-        question.target = ROLES;
-        question.headers = bytes_str(
+        request.method = "GET";
+        request.target = ROLES;
+        request.headers = bytes_str(
             arena_printf(&arena, "X-aws-ec2-metadata-token: %.*s\r\n", (int)token.len, (const char *)token.data));
-        error = ask(c, &question, url);
+        error = ask(c, &request, url);
     }
     if (error == 0) {
         struct bytes roles = object_http_body(c->http); /* one role per line; an instance has only one */
@@ -253,8 +253,8 @@ int credentials_imds(struct object_credentials *c, struct credentials_keys *out)
         while (len < roles.len && roles.data[len] > ' ') {
             len++;
         }
-        question.target = arena_printf(&arena, ROLES "%.*s", (int)len, (const char *)roles.data);
-        error = ask(c, &question, url);
+        request.target = arena_printf(&arena, ROLES "%.*s", (int)len, (const char *)roles.data);
+        error = ask(c, &request, url);
     }
     error = error != 0 ? error : take_keys(c, credentials_parse_json, url, out);
     arena_free(&arena);

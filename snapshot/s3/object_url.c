@@ -200,9 +200,9 @@ const char *object_url_parent(struct arena *arena, const char *url, const char *
     return arena_printf(arena, "%.*s%s", (int)begin, url, url + len);
 }
 
-const char *object_url_inside(struct arena *arena, const char *folder, const char *name)
+const char *object_url_inside(struct arena *arena, const char *parent, const char *name)
 {
-    size_t len = strcspn(folder, "?");
-    const char *slash = len > 0 && folder[len - 1] == '/' ? "" : "/";
-    return arena_printf(arena, "%.*s%s%s%s", (int)len, folder, slash, name, folder + len);
+    size_t len = strcspn(parent, "?");
+    const char *slash = len > 0 && parent[len - 1] == '/' ? "" : "/";
+    return arena_printf(arena, "%.*s%s%s%s", (int)len, parent, slash, name, parent + len);
 }

@@ -27,7 +27,7 @@ const char *object_url_parse(struct arena *arena, const char *text, struct objec
 /* Splits an object's URL into the URL of its prefix, with the same parameters, and its name. */
 const char *object_url_parent(struct arena *arena, const char *url, const char **name);
 /* The URL of an object under a prefix. */
-const char *object_url_inside(struct arena *arena, const char *folder, const char *name);
+const char *object_url_inside(struct arena *arena, const char *parent, const char *name);
 /* AWS's endpoint for a service ("s3", "sts") in a region. The domain depends on the region's partition. */
 const char *object_url_of_service(struct arena *arena, const char *service, const char *region);
 /* Computes the bucket's endpoint in `region`, and the path prefix: "/" or "/BUCKET/". Returns NULL or an error text. */

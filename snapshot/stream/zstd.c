@@ -95,10 +95,10 @@ static void pack(struct zstd_packer *packer, struct buffer *out)
 void zstd_packer_add(struct zstd_packer *packer, struct bytes part, struct buffer *out)
 {
     while (part.len > 0) {
-        size_t available = ZSTD_PIECE - packer->waiting.len, n = part.len < available ? part.len : available;
+        size_t available = ZSTD_CHUNK - packer->waiting.len, n = part.len < available ? part.len : available;
         buffer_append(&packer->waiting, part.data, n);
         part = bytes_skip(part, n);
-        if (packer->waiting.len == ZSTD_PIECE) {
+        if (packer->waiting.len == ZSTD_CHUNK) {
             pack(packer, out);
         }
     }

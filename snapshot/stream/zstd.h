@@ -9,7 +9,7 @@
 
 #include "snapshot/stream/source.h"
 
-enum { ZSTD_PIECE = 1 << 20, ZSTD_TABLE_MAX = 1 << 26 };
+enum { ZSTD_CHUNK = 1 << 20, ZSTD_TABLE_MAX = 1 << 26 };
 
 /* Estimates the compressed size as a percentage of the original, from a sample. */
 unsigned zstd_percent(struct bytes content);

@@ -151,10 +151,10 @@ static struct {
 static _Alignas(BLOCK) uint8_t batch[BATCH_BYTES];
 
 /* Writing to blocks that have been written before changes no metadata, which makes it the cheapest durable write. */
-static void open_log(const char *folder)
+static void open_log(const char *directory)
 {
     char path[4096];
-    snprintf(path, sizeof path, "%s/log%d", folder, member.id);
+    snprintf(path, sizeof path, "%s/log%d", directory, member.id);
     member.log = open(path, O_WRONLY | O_CREAT | O_EXCL | O_DIRECT | O_DSYNC, 0600);
     CHECK(member.log >= 0 && unlink(path) == 0, "cannot create %s for direct I/O: %s", path, strerror(errno));
     memset(batch, 1, sizeof batch); /* a virtual disk may not allocate blocks of zeros */
@@ -321,11 +321,11 @@ static void run_client(double nodes, double duration_ns, bool with_previous)
 
 /* --- the run ------------------------------------------------------------------------------------------------------ */
 
-static SSL_CTX *new_tls(const char *folder)
+static SSL_CTX *new_tls(const char *directory)
 {
     char cert[4096], key[4096];
-    snprintf(cert, sizeof cert, "%s/server.crt", folder);
-    snprintf(key, sizeof key, "%s/server.key", folder);
+    snprintf(cert, sizeof cert, "%s/server.crt", directory);
+    snprintf(key, sizeof key, "%s/server.key", directory);
     SSL_CTX *tls = SSL_CTX_new(TLS_method());
     CHECK(SSL_CTX_use_certificate_chain_file(tls, cert) == 1, "cannot read %s", cert);
     CHECK(SSL_CTX_use_PrivateKey_file(tls, key, SSL_FILETYPE_PEM) == 1, "cannot read %s", key);
@@ -334,7 +334,7 @@ static SSL_CTX *new_tls(const char *folder)
 }
 
 /* The first socket of a pair is the client's or the leader's. */
-static void start_members(SSL_CTX *tls, const char *folder, pid_t pids[MEMBERS])
+static void start_members(SSL_CTX *tls, const char *directory, pid_t pids[MEMBERS])
 {
     int clients[MEMBERS][2], peers[MEMBERS][2];
     for (int i = 0; i < MEMBERS; i++) {
@@ -346,7 +346,7 @@ static void start_members(SSL_CTX *tls, const char *folder, pid_t pids[MEMBERS])
         CHECK(pids[member.id] >= 0);
         if (pids[member.id] == 0) {
             prctl(PR_SET_PDEATHSIG, SIGKILL);
-            open_log(folder);
+            open_log(directory);
             add_link(tls, clients[member.id][1], true);
             for (int i = 1; i < MEMBERS; i++) {
                 if (member.id == LEADER || member.id == i) {

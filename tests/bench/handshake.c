@@ -1,10 +1,10 @@
 /* What a TLS connection costs its server: CPU time until it stands, and memory while it is idle, with a transport alone.
  *
- *     build/bench/handshake FOLDER [CONNECTIONS [OF THEM AT A TIME]]
+ *     build/bench/handshake DIRECTORY [CONNECTIONS [OF THEM AT A TIME]]
  *
- * FOLDER has ca.crt, server.crt, server.key, client.crt and client.key (docs/guides/tls.md makes them). The client is a process of
+ * DIRECTORY has ca.crt, server.crt, server.key, client.crt and client.key (docs/guides/tls.md makes them). The client is a process of
  * its own. Where the instructions go:
- *     valgrind --tool=callgrind --toggle-collect=shake_hands build/bench/handshake FOLDER 50 */
+ *     valgrind --tool=callgrind --toggle-collect=shake_hands build/bench/handshake DIRECTORY 50 */
 #include "base/check.h"
 #include "base/net/listener.h"
 #include "base/net/tls/tls.h"
@@ -25,12 +25,12 @@ struct side {
     struct sockaddr_in to; /* whom a client calls */
 };
 
-static struct tls *read_files(const char *folder, const char *name, bool server)
+static struct tls *read_files(const char *directory, const char *name, bool server)
 {
     char cert[512], key[512], ca[512], *reason = NULL;
-    snprintf(cert, sizeof cert, "%s/%s.crt", folder, name);
-    snprintf(key, sizeof key, "%s/%s.key", folder, name);
-    snprintf(ca, sizeof ca, "%s/ca.crt", folder);
+    snprintf(cert, sizeof cert, "%s/%s.crt", directory, name);
+    snprintf(key, sizeof key, "%s/%s.key", directory, name);
+    snprintf(ca, sizeof ca, "%s/ca.crt", directory);
     struct tls_options options = {.cert_file = cert,
                                   .key_file = key,
                                   .ca_file = ca,
@@ -89,14 +89,14 @@ static void call(struct side *side)
     tls_start(side->tls, connection_new(&side->loop, fd, &protocol, side), "127.0.0.1");
 }
 
-static _Noreturn void be_clients(const char *folder, int port, unsigned connections, unsigned at_a_time, int until)
+static _Noreturn void be_clients(const char *directory, int port, unsigned connections, unsigned at_a_time, int until)
 {
     struct side side = {
         .wanted = connections,
         .to = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)}};
     char byte;
     CHECK(loop_init(&side.loop) == 0);
-    side.tls = read_files(folder, "client", false);
+    side.tls = read_files(directory, "client", false);
     while (side.begun < at_a_time && side.begun < connections) {
         call(&side);
     }

@@ -1,4 +1,4 @@
-/* What a start does with the store, without a server: `start FOLDER [KEYS [VALUE_BYTES [VERSIONS]]]`. Makes a store of
+/* What a start does with the store, without a server: `start DIRECTORY [KEYS [VALUE_BYTES [VERSIONS]]]`. Makes a store of
  * so many keys in the folder if there is none, opens it as a member does that was killed and as one that was stopped,
  * and prints time and CPU. */
 #include "base/check.h"
@@ -94,10 +94,10 @@ static void backend_batches(struct kv *kv, struct backend *backend)
 }
 
 /* Leaves the index for the next one, as a member does that stops. */
-static void start(const char *folder, const char *path, const char *what)
+static void start(const char *directory, const char *path, const char *what)
 {
     double begun = seconds(CLOCK_MONOTONIC), cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
-    struct index_cache_reading *saved = index_cache_file_begin(folder);
+    struct index_cache_reading *saved = index_cache_file_begin(directory);
     const struct kv_config config = {.member_id = 1, .rows = index_cache_file_rows(saved)};
     struct backend *backend = open_backend(path, config.rows, saved != NULL);
     index_cache_file_end(saved, config.rows);
@@ -109,7 +109,7 @@ static void start(const char *folder, const char *path, const char *what)
     CHECK(backend_lmdb_check(backend, NULL, NULL, NULL) == 0);
     double checked = seconds(CLOCK_MONOTONIC), checked_cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     backend_batches(kv, backend);
-    index_cache_file_write(folder, kv);
+    index_cache_file_write(directory, kv);
     double left = seconds(CLOCK_MONOTONIC), left_cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     printf("%s, %llu keys, %llu changes: read %.2f s (%.2f s of CPU), built %.2f s (%.2f), "
            "then checked %.2f s (%.2f), index left %.2f s (%.2f)\n",

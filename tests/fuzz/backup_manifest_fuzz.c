@@ -57,7 +57,7 @@ static int take_entry(void *arg, const struct raft_entry *e)
     return 0;
 }
 
-static void try_piece(struct bytes packed, bool plain)
+static void try_chunk(struct bytes packed, bool plain)
 {
     struct backup_content content;
     struct wal_metadata metadata;
@@ -84,7 +84,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     CHECK(!backup_segment_parse(name, &segment) || (strcmp(segment.name, name) == 0 && !backup_name_is_manifest(name)));
     free(name);
     if (data[0] % 3 == 2) {
-        try_piece(rest, data[0] >= 128);
+        try_chunk(rest, data[0] >= 128);
     } else {
         (data[0] % 3 == 0 ? try_note : try_packed)(rest);
     }

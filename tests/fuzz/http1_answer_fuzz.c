@@ -5,17 +5,17 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static int in_pieces(struct bytes in, size_t step, struct buffer *out)
+static int in_chunks(struct bytes in, size_t step, struct buffer *out)
 {
     struct http1_chunks chunks = {.state = HTTP1_SIZE};
     int status = 0;
     while (status == 0 && in.len > 0 && chunks.state != HTTP1_DONE) {
-        struct bytes part = bytes_of(in.data, in.len < step ? in.len : step), piece;
+        struct bytes part = bytes_of(in.data, in.len < step ? in.len : step), decoded;
         size_t given = part.len;
         do {
-            status = http1_dechunk_next(&chunks, &part, &piece);
-            buffer_append(out, piece.data, status == 0 ? piece.len : 0);
-        } while (status == 0 && piece.len > 0);
+            status = http1_dechunk_next(&chunks, &part, &decoded);
+            buffer_append(out, decoded.data, status == 0 ? decoded.len : 0);
+        } while (status == 0 && decoded.len > 0);
         in = bytes_of(in.data + given - part.len, in.len - given + part.len);
     }
     return status;
@@ -24,13 +24,13 @@ static int in_pieces(struct bytes in, size_t step, struct buffer *out)
 static void body(struct bytes in, size_t step)
 {
     struct http1_chunks chunks = {.state = HTTP1_SIZE};
-    struct buffer whole = {0}, pieces = {0};
+    struct buffer whole = {0}, parts = {0};
     struct bytes rest = in;
     int status = http1_dechunk(&chunks, &rest, &whole, SIZE_MAX / 2);
-    int again = in_pieces(in, step, &pieces);
-    CHECK(status == 413 || (status == again && bytes_equal(buffer_bytes(&whole), buffer_bytes(&pieces))));
+    int again = in_chunks(in, step, &parts);
+    CHECK(status == 413 || (status == again && bytes_equal(buffer_bytes(&whole), buffer_bytes(&parts))));
     buffer_free(&whole);
-    buffer_free(&pieces);
+    buffer_free(&parts);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

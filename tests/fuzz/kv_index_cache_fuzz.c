@@ -7,7 +7,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static bool read_piece(void *arg, uint8_t *to, size_t len)
+static bool read_chunk(void *arg, uint8_t *to, size_t len)
 {
     struct bytes *rest = arg;
     if (len > rest->len) {
@@ -36,11 +36,11 @@ static void write_snapshot(struct buffer *out, struct index_cache *cache)
     w.lease = lease_of;
     w.arg = cache;
     while (!index_writing_done(&w)) {
-        struct buffer piece = {0};
-        for (size_t budget = 3; !index_writing_step(&w, &budget, &piece); budget = 3) {
+        struct buffer chunk = {0};
+        for (size_t budget = 3; !index_writing_step(&w, &budget, &chunk); budget = 3) {
         }
-        buffer_append(out, piece.data, piece.len);
-        buffer_free(&piece);
+        buffer_append(out, chunk.data, chunk.len);
+        buffer_free(&chunk);
     }
     index_writing_end(&w);
 }
@@ -57,7 +57,7 @@ static void read_deaths(const struct index_cache *cache)
 static void read_snapshot(struct bytes bytes)
 {
     struct bytes all = bytes;
-    struct index_cache *cache = index_cache_read(read_piece, &bytes);
+    struct index_cache *cache = index_cache_read(read_chunk, &bytes);
     if (cache == NULL) {
         return;
     }
@@ -68,7 +68,7 @@ static void read_snapshot(struct bytes bytes)
     struct buffer out = {0};
     write_snapshot(&out, cache);
     struct bytes rest = buffer_bytes(&out);
-    struct index_cache *again = index_cache_read(read_piece, &rest);
+    struct index_cache *again = index_cache_read(read_chunk, &rest);
     CHECK(again != NULL && rest.len == 0 && index_digest_same(&again->digest, &cache->digest));
     CHECK(again->revision == cache->revision && again->lent_count <= cache->lent_count);
     index_cache_free(again);

@@ -20,10 +20,10 @@ static uint64_t sum, sum_before;
 
 static void prepare(void)
 {
-    char folder[] = "/tmp/kedge-fuzz-XXXXXX";
+    char directory[] = "/tmp/kedge-fuzz-XXXXXX";
     struct lmdb_check check;
-    CHECK(mkdtemp(folder) != NULL);
-    char *path = mem_printf("%s/db", folder), *lock = mem_printf("%s/db-lock", folder);
+    CHECK(mkdtemp(directory) != NULL);
+    char *path = mem_printf("%s/db", directory), *lock = mem_printf("%s/db-lock", directory);
     lmdb_sample_create(path);
     contents = test_file_read(path);
     CHECK(lmdb_sample_walk(buffer_bytes(&contents), &sum, &check) == 0);
@@ -34,7 +34,7 @@ static void prepare(void)
     free(failed);
     unlink(path);
     unlink(lock);
-    rmdir(folder);
+    rmdir(directory);
     free(path);
     free(lock);
 }

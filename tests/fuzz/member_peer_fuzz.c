@@ -188,7 +188,7 @@ static void shape(struct link *link, struct bytes line)
     if (link != NULL) {
         const uint64_t cut = number(line, ".cut", 0), unsent = link->out.len - link->sent;
         link->out.len -= cut < unsent ? cut : unsent;
-        link->piece = number(line, ".piece", 0);
+        link->chunk = number(line, ".piece", 0);
         link->last = number(line, ".close", 0) != 0;
     }
 }

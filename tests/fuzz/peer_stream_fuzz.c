@@ -29,9 +29,9 @@ static void read_all(struct seen *seen, enum stream_kind kind, struct bytes in, 
     struct raft_message m;
     seen->writer.kind = kind;
     while (seen->result == 0 && in.len > 0) {
-        struct bytes piece = bytes_of(in.data, in.len < step ? in.len : step);
-        in = bytes_skip(in, piece.len);
-        while ((seen->result = stream_read(&r, &piece, &m)) == 1) {
+        struct bytes chunk = bytes_of(in.data, in.len < step ? in.len : step);
+        in = bytes_skip(in, chunk.len);
+        while ((seen->result = stream_read(&r, &chunk, &m)) == 1) {
             write_again(seen, &m);
         }
     }

@@ -129,9 +129,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     CHECK(error == 0 || (error == ERR_CORRUPT_DATA && strstr(reason, "offset ") != NULL));
     CHECK(rows.len <= snapshot.len * 2);
     struct stream_check *check = stream_check_new();
-    size_t first_piece = size * 1021 % snapshot.len;
-    stream_check_feed(check, bytes_of(snapshot.data, first_piece));
-    enum stream_check_state state = stream_check_feed(check, bytes_skip(buffer_bytes(&snapshot), first_piece));
+    size_t first_chunk = size * 1021 % snapshot.len;
+    stream_check_feed(check, bytes_of(snapshot.data, first_chunk));
+    enum stream_check_state state = stream_check_feed(check, bytes_skip(buffer_bytes(&snapshot), first_chunk));
     CHECK(error == 0 || state != STREAM_CHECK_VALID, "what is refused passes the stream check");
     stream_check_free(check);
     int installed = install(buffer_bytes(&snapshot));

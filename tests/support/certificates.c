@@ -56,10 +56,10 @@ void certificate_free(struct certificate *certificate)
     *certificate = (struct certificate){0};
 }
 
-static FILE *create(const char *folder, const char *name, const char *ending, char path[512])
+static FILE *create(const char *directory, const char *name, const char *ending, char path[512])
 {
     char part[512];
-    snprintf(path, 512, "%s/%s%s", folder, name, ending);
+    snprintf(path, 512, "%s/%s%s", directory, name, ending);
     snprintf(part, sizeof part, "%s.part", path);
     FILE *file = fopen(part, "we");
     CHECK(file != NULL, "%s", part);
@@ -74,18 +74,18 @@ static void settle(FILE *file, const char *path)
     CHECK(fclose(file) == 0 && rename(part, path) == 0, "%s", path);
 }
 
-void certificate_save(const struct certificate *certificate, const char *folder, const char *name)
+void certificate_save(const struct certificate *certificate, const char *directory, const char *name)
 {
     char path[512];
-    FILE *file = create(folder, name, ".crt", path);
+    FILE *file = create(directory, name, ".crt", path);
     CHECK(PEM_write_X509(file, certificate->x509) == 1);
     settle(file, path);
-    file = create(folder, name, ".key", path);
+    file = create(directory, name, ".key", path);
     CHECK(PEM_write_PrivateKey(file, certificate->key, NULL, NULL, 0, NULL, NULL) == 1);
     settle(file, path);
 }
 
-void certificate_revoke(const struct certificate *certificate, const struct certificate *issuer, const char *folder,
+void certificate_revoke(const struct certificate *certificate, const struct certificate *issuer, const char *directory,
                         const char *name)
 {
     char path[512];
@@ -99,7 +99,7 @@ void certificate_revoke(const struct certificate *certificate, const struct cert
     X509_REVOKED_set_revocationDate(revoked, now);
     X509_CRL_add0_revoked(list, revoked);
     CHECK(X509_CRL_sign(list, issuer->key, EVP_sha256()) > 0);
-    FILE *file = create(folder, name, "", path);
+    FILE *file = create(directory, name, "", path);
     CHECK(i2d_X509_CRL_fp(file, list) == 1);
     settle(file, path);
     ASN1_TIME_free(now);

@@ -24,10 +24,10 @@ struct certificate_wish {
 
 struct certificate certificate_make(const struct certificate_wish *wish);
 void certificate_free(struct certificate *certificate);
-/* PEM: the certificate to FOLDER/NAME.crt, its key to FOLDER/NAME.key. */
-void certificate_save(const struct certificate *certificate, const char *folder, const char *name);
-/* DER: a list with this one's serial, signed by its issuer, to FOLDER/NAME. */
-void certificate_revoke(const struct certificate *certificate, const struct certificate *issuer, const char *folder,
+/* PEM: the certificate to DIRECTORY/NAME.crt, its key to DIRECTORY/NAME.key. */
+void certificate_save(const struct certificate *certificate, const char *directory, const char *name);
+/* DER: a list with this one's serial, signed by its issuer, to DIRECTORY/NAME. */
+void certificate_revoke(const struct certificate *certificate, const struct certificate *issuer, const char *directory,
                         const char *name);
 
 #endif

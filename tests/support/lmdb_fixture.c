@@ -11,10 +11,10 @@
 int lmdb_fixture_setup(void **state)
 {
     struct lmdb_fixture *f = mem_zalloc(sizeof *f);
-    snprintf(f->folder, sizeof f->folder, "/tmp/kedge-lmdb-XXXXXX");
-    assert_non_null(mkdtemp(f->folder));
-    snprintf(f->path, sizeof f->path, "%s/db", f->folder);
-    snprintf(f->copy, sizeof f->copy, "%s/copy", f->folder);
+    snprintf(f->directory, sizeof f->directory, "/tmp/kedge-lmdb-XXXXXX");
+    assert_non_null(mkdtemp(f->directory));
+    snprintf(f->path, sizeof f->path, "%s/db", f->directory);
+    snprintf(f->copy, sizeof f->copy, "%s/copy", f->directory);
     *state = f;
     return 0;
 }
@@ -23,7 +23,7 @@ int lmdb_fixture_teardown(void **state)
 {
     struct lmdb_fixture *f = *state;
     char command[128];
-    snprintf(command, sizeof command, "rm -rf '%s'", f->folder);
+    snprintf(command, sizeof command, "rm -rf '%s'", f->directory);
     assert_int_equal(system(command), 0);
     free(f);
     return 0;

@@ -5,7 +5,7 @@
 #include "kv/backend/backend.h"
 
 struct lmdb_fixture {
-    char folder[64];
+    char directory[64];
     char path[80];
     char copy[80]; /* a name for a second store */
 };

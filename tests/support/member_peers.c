@@ -320,7 +320,7 @@ static bool step_link(struct link *link)
         member_peers_drop(link);
         return true;
     }
-    left = link->piece != 0 && link->piece < left && link->sent < 1000 ? link->piece : left;
+    left = link->chunk != 0 && link->chunk < left && link->sent < 1000 ? link->chunk : left;
     const ssize_t sent = left == 0 ? 0 : send(link->fd, link->out.data + link->sent, left, MSG_NOSIGNAL);
     link->sent += sent > 0 ? (size_t)sent : 0;
     return got > 0 || sent > 0;

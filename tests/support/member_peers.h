@@ -17,7 +17,7 @@ struct link {
     char path[48]; /* of the last request */
     struct buffer in, out;
     size_t sent;  /* of `out` */
-    size_t piece; /* the most bytes to send in one step; 0 = no limit */
+    size_t chunk; /* the most bytes to send in one step; 0 = no limit */
     bool deaf;    /* it reads nothing */
     bool last;    /* it closes when `out` is sent */
 };

@@ -253,7 +253,7 @@ static ssize_t read_source(struct peer_source *source, uint8_t *out, size_t cap)
         return ERR_IO;
     }
     size_t n = s->size - s->at < cap ? (size_t)(s->size - s->at) : cap;
-    n = s->piece != 0 && n > s->piece ? s->piece : n;
+    n = s->chunk != 0 && n > s->chunk ? s->chunk : n;
     for (size_t i = 0; i < n; i++) {
         out[i] = peer_fixture_pattern(s->at + i);
     }

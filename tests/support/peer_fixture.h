@@ -67,7 +67,7 @@ bool peer_fixture_connected(struct peer_fixture *bed, size_t a, size_t b);
 struct peer_fixture_source {
     struct peer_source source;
     uint64_t size, at;
-    size_t piece;    /* at most so many at once; 0 = no limit */
+    size_t chunk;    /* at most so many at once; 0 = no limit */
     bool starving;   /* says "not yet" */
     uint64_t broken; /* fails at this place; 0 = never */
     unsigned closed;

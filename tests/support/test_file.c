@@ -8,12 +8,12 @@
 
 struct buffer test_file_read(const char *path)
 {
-    enum { PIECE = 65536 };
+    enum { CHUNK_BYTES = 65536 };
     struct buffer all = {0};
     size_t n;
     FILE *file = fopen(path, "rb");
     CHECK(file != NULL, "%s: not there (tests run at the repository's top)", path);
-    while ((n = fread(buffer_reserve(&all, PIECE), 1, PIECE, file)) > 0) {
+    while ((n = fread(buffer_reserve(&all, CHUNK_BYTES), 1, CHUNK_BYTES, file)) > 0) {
         all.len += n;
     }
     fclose(file);

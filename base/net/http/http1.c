@@ -305,15 +305,15 @@ static bool read_body(struct http1 *h)
     return h->body.len == h->head.length;
 }
 
-/* Sets *piece to the next part of a streamed body, as a view into *in. */
-static int next_piece(struct http1 *h, struct bytes *in, struct bytes *piece)
+/* Sets *part to the next part of a streamed body, as a view into *in. */
+static int next_part(struct http1 *h, struct bytes *in, struct bytes *part)
 {
     if (h->head.chunked) {
-        return http1_dechunk_next(&h->chunks, in, piece);
+        return http1_dechunk_next(&h->chunks, in, part);
     }
     uint64_t left = h->head.length - h->body_given;
-    *piece = bytes_of(in->data, left < in->len ? (size_t)left : in->len);
-    *in = bytes_skip(*in, piece->len);
+    *part = bytes_of(in->data, left < in->len ? (size_t)left : in->len);
+    *in = bytes_skip(*in, part->len);
     return 0;
 }
 
@@ -338,16 +338,16 @@ static void abandon(struct http1 *h)
 /* Passes buffered input to on_body, unless paused. Returns true once the body or the whole request is finished. */
 static bool give_body(struct http1 *h)
 {
-    struct bytes in = buffer_bytes(&h->in), piece;
+    struct bytes in = buffer_bytes(&h->in), part;
     int status = 0;
     h->in_handler = true;
     while (h->phase == HTTP1_TAKEN && !h->paused) {
-        status = next_piece(h, &in, &piece);
-        if (status != 0 || piece.len == 0) {
+        status = next_part(h, &in, &part);
+        if (status != 0 || part.len == 0) {
             break;
         }
-        h->body_given += piece.len;
-        h->request.on_body(&h->request, piece);
+        h->body_given += part.len;
+        h->request.on_body(&h->request, part);
     }
     if (h->phase == HTTP1_TAKEN) { /* otherwise the handler has responded, and the rest is dropped */
         buffer_consume(&h->in, h->in.len - in.len);

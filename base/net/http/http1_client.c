@@ -227,10 +227,10 @@ static bool read_head(struct http1_client *c)
     return c->phase == HTTP1_CLIENT_BODY;
 }
 
-static void give(struct http1_client *c, struct bytes piece)
+static void give(struct http1_client *c, struct bytes part)
 {
-    if (piece.len > 0 && c->on_data != NULL) {
-        c->on_data(c, piece);
+    if (part.len > 0 && c->on_data != NULL) {
+        c->on_data(c, part);
     }
 }
 
@@ -239,15 +239,15 @@ static void read_chunked(struct http1_client *c, struct bytes in)
 {
     struct connection *connection = c->connection;
     while (c->connection == connection && c->phase == HTTP1_CLIENT_BODY) {
-        struct bytes piece;
-        if (http1_dechunk_next(&c->chunks, &in, &piece) != 0) {
+        struct bytes part;
+        if (http1_dechunk_next(&c->chunks, &in, &part) != 0) {
             finish(c, "malformed chunked encoding");
             return;
         }
-        if (piece.len == 0) {
+        if (part.len == 0) {
             break;
         }
-        give(c, piece);
+        give(c, part);
     }
     if (c->connection == connection && c->phase == HTTP1_CLIENT_BODY && c->chunks.state == HTTP1_DONE) {
         c->keep = c->keep && in.len == 0;

@@ -373,10 +373,10 @@ static int data_end_byte(struct http1_chunks *c, uint8_t byte)
     return 0;
 }
 
-static void take_data(struct http1_chunks *c, struct bytes *in, struct bytes *piece)
+static void take_data(struct http1_chunks *c, struct bytes *in, struct bytes *part)
 {
     size_t n = in->len < c->left ? in->len : (size_t)c->left;
-    *piece = bytes_of(in->data, n);
+    *part = bytes_of(in->data, n);
     in->data += n;
     in->len -= n;
     c->left -= n;
@@ -385,13 +385,13 @@ static void take_data(struct http1_chunks *c, struct bytes *in, struct bytes *pi
     }
 }
 
-int http1_dechunk_next(struct http1_chunks *c, struct bytes *in, struct bytes *piece)
+int http1_dechunk_next(struct http1_chunks *c, struct bytes *in, struct bytes *part)
 {
     int status = 0;
-    *piece = (struct bytes){0};
+    *part = (struct bytes){0};
     while (status == 0 && in->len > 0 && c->state != HTTP1_DONE) {
         if (c->state == HTTP1_DATA) {
-            take_data(c, in, piece);
+            take_data(c, in, part);
             break;
         }
         uint8_t byte = *in->data;
@@ -408,13 +408,13 @@ int http1_dechunk(struct http1_chunks *c, struct bytes *in, struct buffer *out, 
 {
     int status = 0;
     while (status == 0 && in->len > 0 && c->state != HTTP1_DONE) {
-        struct bytes piece;
-        status = http1_dechunk_next(c, in, &piece);
-        uint64_t coming = piece.len + (c->state == HTTP1_DATA ? c->left : 0);
+        struct bytes part;
+        status = http1_dechunk_next(c, in, &part);
+        uint64_t coming = part.len + (c->state == HTTP1_DATA ? c->left : 0);
         if (status == 0 && coming > limit - out->len) {
             status = 413; /* detected from the chunk size, before its data arrives */
         } else if (status == 0) {
-            buffer_append(out, piece.data, piece.len);
+            buffer_append(out, part.data, part.len);
         }
     }
     return status;

@@ -46,9 +46,9 @@ struct http1_chunks {
     bool extension, carriage_return, line_empty;
 };
 
-/* Consumes *in up to the next body data, and sets *piece to a view of that data. *piece is empty at the end of the
+/* Consumes *in up to the next body data, and sets *part to a view of that data. *part is empty at the end of the
  * input or of the body (state HTTP1_DONE). Returns 0, or 400 for invalid chunked encoding. */
-int http1_dechunk_next(struct http1_chunks *chunks, struct bytes *in, struct bytes *piece);
+int http1_dechunk_next(struct http1_chunks *chunks, struct bytes *in, struct bytes *part);
 /* Decodes from *in and appends the data to out, until the input or the body (state HTTP1_DONE) ends. Returns 0, 400 for
  * invalid chunked encoding, or 413 if out would exceed limit. */
 int http1_dechunk(struct http1_chunks *chunks, struct bytes *in, struct buffer *out, size_t limit);

@@ -53,8 +53,8 @@ static void judge(struct tunnel *t, size_t head_len)
 
 static void hear(struct tunnel *t)
 {
-    enum { PIECE = 4096 };
-    ssize_t n = recv(t->fd.fd, buffer_reserve(&t->answer, PIECE), PIECE, 0);
+    enum { CHUNK_BYTES = 4096 };
+    ssize_t n = recv(t->fd.fd, buffer_reserve(&t->answer, CHUNK_BYTES), CHUNK_BYTES, 0);
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) {
         return;
     }

@@ -371,9 +371,9 @@ int verb_backup_status(struct cli_call *call)
     }
     const size_t count = endpoints_count(&s);
     Kedgepb__BackupStatusRequest request = KEDGEPB__BACKUP_STATUS_REQUEST__INIT;
-    const struct endpoint_request question = {
+    const struct endpoint_request query = {
         {BACKUP_STATUS, true, s.timeout_ms}, &request.base, &kedgepb__backup_status_response__descriptor, NULL, false};
-    struct endpoint_result *asked = endpoints_ask(&s, s.endpoints, count, &question);
+    struct endpoint_result *asked = endpoints_ask(&s, s.endpoints, count, &query);
     struct answer *answers = arena_zalloc(&call->arena, (count + 1) * sizeof *answers);
     for (size_t i = 0; i < count; i++) {
         const struct endpoint_result *a = &asked[i];

@@ -99,12 +99,12 @@ int verb_endpoint_status(struct cli_call *call)
     if (status != 0) {
         return status;
     }
-    const struct endpoint_request question = {{MAINTENANCE_STATUS, true, s.timeout_ms},
-                                              &request.base,
-                                              &etcdserverpb__status_response__descriptor,
-                                              NULL,
-                                              false};
-    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &question);
+    const struct endpoint_request query = {{MAINTENANCE_STATUS, true, s.timeout_ms},
+                                           &request.base,
+                                           &etcdserverpb__status_response__descriptor,
+                                           NULL,
+                                           false};
+    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &query);
     struct endpoint_status *items = arena_zalloc(&call->arena, (count + 1) * sizeof *items);
     for (size_t i = 0; i < count; i++) {
         const struct endpoint_result *a = &answers[i];
@@ -130,12 +130,12 @@ int verb_endpoint_hashkv(struct cli_call *call)
         return status;
     }
     request.revision = cli_number(call, "rev");
-    const struct endpoint_request question = {{MAINTENANCE_HASH_KV, true, s.timeout_ms},
-                                              &request.base,
-                                              &etcdserverpb__hash_kvresponse__descriptor,
-                                              NULL,
-                                              false};
-    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &question);
+    const struct endpoint_request query = {{MAINTENANCE_HASH_KV, true, s.timeout_ms},
+                                           &request.base,
+                                           &etcdserverpb__hash_kvresponse__descriptor,
+                                           NULL,
+                                           false};
+    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &query);
     struct endpoint_hash *items = arena_zalloc(&call->arena, (count + 1) * sizeof *items);
     for (size_t i = 0; i < count; i++) {
         const struct endpoint_result *a = &answers[i];
@@ -195,9 +195,9 @@ int verb_endpoint_health(struct cli_call *call)
         return status;
     }
     request.key = session_bytes("health");
-    const struct endpoint_request question = {
+    const struct endpoint_request query = {
         {KV_RANGE, true, s.timeout_ms}, &request.base, &etcdserverpb__range_response__descriptor, check_alarms, false};
-    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &question);
+    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &query);
     struct endpoint_health *items = arena_zalloc(&call->arena, (count + 1) * sizeof *items);
     for (size_t i = 0; i < count; i++) {
         const char *error = answers[i].error;

@@ -160,12 +160,12 @@ int verb_history(struct cli_call *call)
     }
     request.limit = (uint32_t)limit;
     request.since = cli_number(call, "since") == 0 ? 0 : time(NULL) - cli_number(call, "since") / 1000000000;
-    const struct endpoint_request question = {{"/kedgepb.Insight/History", false, s.timeout_ms},
-                                              &request.base,
-                                              &kedgepb__history_response__descriptor,
-                                              NULL,
-                                              true};
-    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &question);
+    const struct endpoint_request query = {{"/kedgepb.Insight/History", false, s.timeout_ms},
+                                           &request.base,
+                                           &kedgepb__history_response__descriptor,
+                                           NULL,
+                                           true};
+    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &query);
     const Kedgepb__HistoryResponse *all = merged(&s, answers, count, &error);
     status = all == NULL ? cli_fail(CLI_ERROR, "%s", error) : print_merged(&s, all, several);
     endpoints_free(answers, count);

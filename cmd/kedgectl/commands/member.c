@@ -207,14 +207,14 @@ int verb_member_promote(struct cli_call *call)
 static const char *find_leader(struct session *s, struct client **out, uint64_t *leader)
 {
     Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-    const struct endpoint_request question = {{MAINTENANCE_STATUS, true, s->timeout_ms},
-                                              &request.base,
-                                              &etcdserverpb__status_response__descriptor,
-                                              NULL,
-                                              false};
+    const struct endpoint_request query = {{MAINTENANCE_STATUS, true, s->timeout_ms},
+                                           &request.base,
+                                           &etcdserverpb__status_response__descriptor,
+                                           NULL,
+                                           false};
     const char *error = NULL;
     const size_t count = endpoints_count(s);
-    struct endpoint_result *answers = endpoints_ask(s, s->endpoints, count, &question);
+    struct endpoint_result *answers = endpoints_ask(s, s->endpoints, count, &query);
     *out = NULL;
     for (size_t i = 0; i < count && *out == NULL; i++) {
         const Etcdserverpb__StatusResponse *status = (const Etcdserverpb__StatusResponse *)answers[i].response;

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define PIECE ((size_t)WRITEBACK_BYTES)
+#define CHUNK_BYTES ((size_t)WRITEBACK_BYTES)
 
 struct direct_writer {
     int fd, flags; /* flags: the file's own, without O_DIRECT */
@@ -33,9 +33,9 @@ struct direct_writer *direct_writer_begin(int fd)
         return NULL;
     }
     struct direct_writer *w = mem_alloc(sizeof *w);
-    uint8_t *memory = memory_map(2 * PIECE);
+    uint8_t *memory = memory_map(2 * CHUNK_BYTES);
     *w = (struct direct_writer){
-        .fd = fd, .flags = flags, .memory = memory, .filling = memory, .writing = memory + PIECE};
+        .fd = fd, .flags = flags, .memory = memory, .filling = memory, .writing = memory + CHUNK_BYTES};
     return w;
 }
 
@@ -47,19 +47,19 @@ static int write_cached(const struct direct_writer *w, struct bytes data)
     return write_all(w->fd, data);
 }
 
-static void *write_piece(void *arg)
+static void *write_chunk(void *arg)
 {
     struct direct_writer *w = arg;
-    w->error = write_all(w->fd, bytes_of(w->writing, PIECE));
+    w->error = write_all(w->fd, bytes_of(w->writing, CHUNK_BYTES));
     /* Some file systems accept the flag and refuse the write. A file size limit also shows as EINVAL. */
     if (w->error == EINVAL) {
-        w->error = write_cached(w, bytes_of(w->writing, PIECE));
+        w->error = write_cached(w, bytes_of(w->writing, CHUNK_BYTES));
     }
-    w->offset += (off_t)PIECE;
+    w->offset += (off_t)CHUNK_BYTES;
     return NULL;
 }
 
-static int wait_for_piece(struct direct_writer *w)
+static int wait_for_chunk(struct direct_writer *w)
 {
     if (w->running) {
         CHECK(pthread_join(w->thread, NULL) == 0);
@@ -68,30 +68,30 @@ static int wait_for_piece(struct direct_writer *w)
     return w->error;
 }
 
-static void start_piece(struct direct_writer *w)
+static void start_chunk(struct direct_writer *w)
 {
     uint8_t *full = w->filling;
     w->filling = w->writing;
     w->filled = 0;
     w->writing = full;
-    w->running = thread_try_start(&w->thread, "write", write_piece, w) == 0;
+    w->running = thread_try_start(&w->thread, "write", write_chunk, w) == 0;
     if (!w->running) {
-        write_piece(w);
+        write_chunk(w);
     }
 }
 
 int direct_writer_write(struct direct_writer *w, struct bytes data)
 {
     while (data.len > 0) {
-        size_t len = data.len < PIECE - w->filled ? data.len : PIECE - w->filled;
+        size_t len = data.len < CHUNK_BYTES - w->filled ? data.len : CHUNK_BYTES - w->filled;
         memcpy(w->filling + w->filled, data.data, len);
         w->filled += len;
         data = bytes_skip(data, len);
-        if (w->filled == PIECE) {
-            if (wait_for_piece(w) != 0) {
+        if (w->filled == CHUNK_BYTES) {
+            if (wait_for_chunk(w) != 0) {
                 return w->error;
             }
-            start_piece(w);
+            start_chunk(w);
         }
     }
     return 0;
@@ -99,9 +99,9 @@ int direct_writer_write(struct direct_writer *w, struct bytes data)
 
 int direct_writer_end(struct direct_writer *w)
 {
-    int error = wait_for_piece(w);
+    int error = wait_for_chunk(w);
     error = error != 0 ? error : write_cached(w, bytes_of(w->filling, w->filled));
-    memory_unmap(w->memory, 2 * PIECE);
+    memory_unmap(w->memory, 2 * CHUNK_BYTES);
     free(w);
     return error;
 }

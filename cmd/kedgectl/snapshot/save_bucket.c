@@ -21,9 +21,9 @@ static void release(struct backup_target **target)
     }
 }
 
-static const char *begin_copy(struct save_bucket *b, const char *folder, const char *name, const char *credentials)
+static const char *begin_copy(struct save_bucket *b, const char *parent, const char *name, const char *credentials)
 {
-    b->copy = backup_bucket_new_interactive(folder, credentials);
+    b->copy = backup_bucket_new_interactive(parent, credentials);
     int error = backup_bucket_begin_temporary(b->copy, arena_printf(b->arena, "%s.part", name));
     if (error != ERR_PERMISSION_DENIED) {
         return result(b, b->copy, error);
@@ -42,7 +42,7 @@ const char *save_bucket_open(struct save_bucket *b, struct arena *arena, const c
     *b = (struct save_bucket){.arena = arena};
     const char *error = object_url_parse(arena, url, &parsed);
     error = error != NULL ? error : object_credentials_chosen(&credentials);
-    const char *folder = object_url_parent(arena, url, &name);
+    const char *parent = object_url_parent(arena, url, &name);
     if (error == NULL && (parsed.bucket == NULL || *parsed.path == '\0' || *name == '\0')) {
         error = arena_printf(arena, "%s: the destination must be a file or s3://BUCKET/PREFIX/NAME",
                              redact_url(arena, url));
@@ -50,10 +50,10 @@ const char *save_bucket_open(struct save_bucket *b, struct arena *arena, const c
     if (error != NULL) {
         return error;
     }
-    b->target = backup_bucket_new_interactive(folder, credentials);
+    b->target = backup_bucket_new_interactive(parent, credentials);
     bool is_new;
     error = result(b, b->target, backup_bucket_begin_replacing(b->target, name, &is_new));
-    return error != NULL || is_new ? error : begin_copy(b, folder, name, credentials);
+    return error != NULL || is_new ? error : begin_copy(b, parent, name, credentials);
 }
 
 const char *save_bucket_write(struct save_bucket *b, struct bytes data)

@@ -19,12 +19,12 @@ static const char *failed(struct arena *arena, const char *name)
 }
 
 /* Returns N if the directory entry is /proc/self/fd/N, otherwise -1. */
-static int own_descriptor(const char *folder, const char *entry)
+static int own_descriptor(const char *directory, const char *entry)
 {
     char own[PATH_MAX], *end;
     long number = strtol(entry, &end, 10);
     bool is_number = *entry >= '0' && *entry <= '9' && *end == '\0' && number <= INT_MAX;
-    return is_number && realpath("/proc/self/fd", own) != NULL && strcmp(folder, own) == 0 ? (int)number : -1;
+    return is_number && realpath("/proc/self/fd", own) != NULL && strcmp(directory, own) == 0 ? (int)number : -1;
 }
 
 /* Follows symbolic links and returns the final path. Sets *descriptor if that is one of this process's, else to -1. */
@@ -33,18 +33,19 @@ static const char *follow(struct arena *arena, const char *name, int *descriptor
     const char *path = name;
     *descriptor = -1;
     for (int links = 0; links < MOST_LINKS; links++) {
-        char folder[PATH_MAX], link[PATH_MAX];
+        char directory[PATH_MAX], link[PATH_MAX];
         const char *slash = strrchr(path, '/'), *entry = slash == NULL ? path : slash + 1;
         const char *above = slash == NULL ? "." : arena_printf(arena, "%.*s", (int)(entry - path), path);
-        if (realpath(above, folder) == NULL) {
+        if (realpath(above, directory) == NULL) {
             return path; /* opening the path will report the error */
         }
-        *descriptor = own_descriptor(folder, entry);
+        *descriptor = own_descriptor(directory, entry);
         ssize_t len = *descriptor >= 0 ? -1 : readlink(path, link, sizeof link);
         if (len < 0 || (size_t)len >= sizeof link) {
             return path;
         }
-        path = arena_printf(arena, "%s%s%.*s", link[0] == '/' ? "" : folder, link[0] == '/' ? "" : "/", (int)len, link);
+        path =
+            arena_printf(arena, "%s%s%.*s", link[0] == '/' ? "" : directory, link[0] == '/' ? "" : "/", (int)len, link);
     }
     return path;
 }

@@ -67,12 +67,12 @@ static bool lists_voter(const Etcdserverpb__MemberListResponse *list)
 static void ask_other_endpoints(struct session *s, Etcdserverpb__MemberListResponse **list)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    const struct endpoint_request question = {{CLUSTER_MEMBER_LIST, true, s->timeout_ms},
-                                              &request.base,
-                                              &etcdserverpb__member_list_response__descriptor,
-                                              .at_once = true};
+    const struct endpoint_request query = {{CLUSTER_MEMBER_LIST, true, s->timeout_ms},
+                                           &request.base,
+                                           &etcdserverpb__member_list_response__descriptor,
+                                           .at_once = true};
     const size_t count = endpoints_count(s);
-    struct endpoint_result *answers = endpoints_ask(s, s->endpoints, count, &question);
+    struct endpoint_result *answers = endpoints_ask(s, s->endpoints, count, &query);
     for (size_t i = 0; i < count; i++) {
         if (answers[i].error == NULL && !lists_voter(*list)) {
             *list = (Etcdserverpb__MemberListResponse *)answers[i].response;
@@ -238,13 +238,13 @@ static void ask_members(struct session *s, struct status *status)
         add_url(urls, &count,
                 i < overview->n_members ? overview->members[i]->url : s->endpoints[i - overview->n_members]);
     }
-    const struct endpoint_request question = {{"/kedgepb.Insight/Vitals", false, s->timeout_ms},
-                                              &request.base,
-                                              &kedgepb__vitals__descriptor,
-                                              ask_other_server,
-                                              .at_once = true};
+    const struct endpoint_request query = {{"/kedgepb.Insight/Vitals", false, s->timeout_ms},
+                                           &request.base,
+                                           &kedgepb__vitals__descriptor,
+                                           ask_other_server,
+                                           .at_once = true};
     int64_t begun_ns = clock_wall_ns();
-    struct endpoint_result *answers = endpoints_ask(s, urls, count, &question);
+    struct endpoint_result *answers = endpoints_ask(s, urls, count, &query);
     const struct client_options options = session_options(s, s->endpoints);
     const char **found_at = arena_zalloc(arena, (overview->n_members + 1) * sizeof *found_at);
     for (size_t i = 0; i < overview->n_members; i++) {

@@ -81,12 +81,12 @@ static const char *ask_activity(struct top *top, struct top_answer *answer)
 {
     Kedgepb__ActivityRequest request = KEDGEPB__ACTIVITY_REQUEST__INIT;
     Kedgepb__ActivityResponse *all = arena_alloc(&answer->arena, sizeof *all);
-    const struct endpoint_request question = {{"/kedgepb.Insight/Activity", false, top->s.timeout_ms},
-                                              &request.base,
-                                              &kedgepb__activity_response__descriptor,
-                                              NULL,
-                                              true};
-    struct endpoint_result *answers = endpoints_ask(&top->s, top->endpoints, top->endpoint_count, &question);
+    const struct endpoint_request query = {{"/kedgepb.Insight/Activity", false, top->s.timeout_ms},
+                                           &request.base,
+                                           &kedgepb__activity_response__descriptor,
+                                           NULL,
+                                           true};
+    struct endpoint_result *answers = endpoints_ask(&top->s, top->endpoints, top->endpoint_count, &query);
     const char *error = "no member has a client URL";
     kedgepb__activity_response__init(all);
     for (size_t i = 0; i < top->endpoint_count; i++) {

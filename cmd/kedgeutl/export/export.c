@@ -136,15 +136,15 @@ static int check_fit(struct export *e)
 
 static int write_pages(struct export *e, struct snapshot_export *pages, int fd, const char *path)
 {
-    enum { PLAN_ROWS = 100000, PIECE = 1 << 18 };
-    static uint8_t piece[PIECE];
+    enum { PLAN_ROWS = 100000, CHUNK_BYTES = 1 << 18 };
+    static uint8_t chunk[CHUNK_BYTES];
     int progress;
     size_t len;
     while ((progress = snapshot_export_plan(pages, PLAN_ROWS)) == SNAPSHOT_MORE) {
     }
     do {
-        progress = progress < 0 ? progress : snapshot_export_read(pages, piece, sizeof piece, &len);
-        if (progress >= 0 && !export_files_write(&e->files, fd, path, piece, len)) {
+        progress = progress < 0 ? progress : snapshot_export_read(pages, chunk, sizeof chunk, &len);
+        if (progress >= 0 && !export_files_write(&e->files, fd, path, chunk, len)) {
             return cli_fail(CLI_ERROR, "%s", e->files.reason);
         }
     } while (progress == SNAPSHOT_MORE);

@@ -23,9 +23,9 @@ bool export_files_failed(struct export_files *files, const char *what, const cha
     return false;
 }
 
-static const char *join(struct export_files *files, const char *folder, const char *name)
+static const char *join(struct export_files *files, const char *directory, const char *name)
 {
-    return arena_printf(files->arena, "%s/%s", folder, name);
+    return arena_printf(files->arena, "%s/%s", directory, name);
 }
 
 /* --- removing ----------------------------------------------------------------------------------------------------- */
@@ -40,8 +40,8 @@ static int remove_one(const char *path, const struct stat *st, int kind, struct 
 
 static void remove_part(const struct export_files *files)
 {
-    enum { OPEN_FOLDERS = 8 };
-    nftw(files->part, remove_one, OPEN_FOLDERS, FTW_DEPTH | FTW_PHYS);
+    enum { OPEN_DIRECTORIES = 8 };
+    nftw(files->part, remove_one, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS);
 }
 
 void export_files_abort(struct export_files *files)
@@ -66,16 +66,16 @@ static bool is_empty(const char *path)
     return empty;
 }
 
-static bool make_folder(struct export_files *files, const char *path)
+static bool make_directory(struct export_files *files, const char *path)
 {
     return mkdir(path, 0700) == 0 || export_files_failed(files, "cannot create", path);
 }
 
-static bool make_folders(struct export_files *files)
+static bool make_directories(struct export_files *files)
 {
-    return make_folder(files, files->part) && make_folder(files, join(files, files->part, "member")) &&
-           make_folder(files, join(files, files->part, "member/snap")) &&
-           make_folder(files, join(files, files->part, "member/wal"));
+    return make_directory(files, files->part) && make_directory(files, join(files, files->part, "member")) &&
+           make_directory(files, join(files, files->part, "member/snap")) &&
+           make_directory(files, join(files, files->part, "member/wal"));
 }
 
 static const char *without_slash(struct arena *arena, const char *path)
@@ -98,7 +98,7 @@ bool export_files_begin(struct export_files *files, struct arena *arena, const c
     }
     files->part = files->inside ? join(files, files->out, INSIDE) : arena_printf(arena, "%s.part", files->out);
     remove_part(files);
-    if (!make_folders(files)) {
+    if (!make_directories(files)) {
         remove_part(files);
         return false;
     }
@@ -137,14 +137,14 @@ static bool is_zero(const char *data, size_t len)
 /* A WAL segment is mostly zeros, so the copy is a sparse file. */
 static bool copy_content(struct export_files *files, int from, const char *from_path, int to, const char *to_path)
 {
-    enum { PIECE = 1 << 16 };
-    static char piece[PIECE];
+    enum { CHUNK_BYTES = 1 << 16 };
+    static char chunk[CHUNK_BYTES];
     ssize_t n;
     off_t size = 0;
-    while ((n = read(from, piece, sizeof piece)) > 0) {
-        bool hole = is_zero(piece, (size_t)n);
+    while ((n = read(from, chunk, sizeof chunk)) > 0) {
+        bool hole = is_zero(chunk, (size_t)n);
         size += n;
-        if (hole ? lseek(to, n, SEEK_CUR) < 0 : !export_files_write(files, to, to_path, piece, (size_t)n)) {
+        if (hole ? lseek(to, n, SEEK_CUR) < 0 : !export_files_write(files, to, to_path, chunk, (size_t)n)) {
             return hole ? export_files_failed(files, "cannot write", to_path) : false;
         }
     }
@@ -194,18 +194,18 @@ bool export_files_copy(struct export_files *files, const char *from, const char 
 
 /* --- committing --------------------------------------------------------------------------------------------------- */
 
-static bool sync_folder(struct export_files *files, const char *path)
+static bool sync_directory(struct export_files *files, const char *path)
 {
     return dir_sync(path) == 0 || export_files_failed(files, "cannot sync", path);
 }
 
 bool export_files_end(struct export_files *files)
 {
-    static const char *const folders[] = {"member/snap", "member/wal", "member", "."};
+    static const char *const directories[] = {"member/snap", "member/wal", "member", "."};
     const char *from = files->inside ? join(files, files->part, "member") : files->part;
     const char *to = files->inside ? join(files, files->out, "member") : files->out;
-    for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++) {
-        if (!sync_folder(files, join(files, files->part, folders[i]))) {
+    for (size_t i = 0; i < sizeof directories / sizeof directories[0]; i++) {
+        if (!sync_directory(files, join(files, files->part, directories[i]))) {
             return false;
         }
     }

@@ -23,18 +23,18 @@ static void ensure_capacity(struct usage *u)
     }
 }
 
-static Kedgepb__UsageGroup *group_of(struct usage *u, const struct kv_group *piece)
+static Kedgepb__UsageGroup *group_of(struct usage *u, const struct kv_group *part)
 {
-    struct keymap_node *node = keymap_find(&u->by_name, piece->name);
+    struct keymap_node *node = keymap_find(&u->by_name, part->name);
     if (node != NULL) {
         return &container_of(node, struct usage_group, by_name)->message;
     }
     ensure_capacity(u);
     struct usage_group *group = arena_zalloc(u->arena, sizeof *group);
-    struct bytes name = arena_copy(u->arena, piece->name);
+    struct bytes name = arena_copy(u->arena, part->name);
     kedgepb__usage_group__init(&group->message);
     group->message.name = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)name.data, .len = name.len};
-    group->message.direct = piece->direct;
+    group->message.direct = part->direct;
     keymap_insert(&u->by_name, &group->by_name, name);
     u->groups[u->count++] = &group->message;
     return &group->message;
@@ -51,21 +51,21 @@ static void add_traffic(const struct usage *u, Kedgepb__UsageGroup *message)
     message->read_bytes = counts.read_bytes;
 }
 
-static void add(struct usage *u, const struct kv_group *piece)
+static void add(struct usage *u, const struct kv_group *part)
 {
-    Kedgepb__UsageGroup *group = group_of(u, piece);
-    group->keys += piece->keys;
-    group->bytes += piece->bytes;
-    u->all.keys += piece->keys;
-    u->all.bytes += piece->bytes;
+    Kedgepb__UsageGroup *group = group_of(u, part);
+    group->keys += part->keys;
+    group->bytes += part->bytes;
+    u->all.keys += part->keys;
+    u->all.bytes += part->bytes;
     add_traffic(u, group);
 }
 
 /* Locks and leased keys come and go, so a group can be busy and have no live key at the moment. */
-static bool was_written(const struct usage *u, const struct kv_group *piece)
+static bool was_written(const struct usage *u, const struct kv_group *part)
 {
     struct traffic_counts counts;
-    return kv_traffic(core_kv(u->services->core), piece->name, piece->direct, &counts) && counts.writes > 0;
+    return kv_traffic(core_kv(u->services->core), part->name, part->direct, &counts) && counts.writes > 0;
 }
 
 static void end(struct usage *u, bool too_many)
@@ -79,14 +79,14 @@ static void end(struct usage *u, bool too_many)
 static void step(struct service_task *task)
 {
     struct usage *u = container_of(task, struct usage, task);
-    struct kv_group piece;
+    struct kv_group part;
     for (unsigned i = 0; i < GROUPS_A_TURN; i++) {
-        if (!kv_usage_next(core_kv(u->services->core), &u->walk, &piece)) {
+        if (!kv_usage_next(core_kv(u->services->core), &u->walk, &part)) {
             end(u, false);
             return;
         }
-        if (piece.keys > 0 || was_written(u, &piece)) {
-            add(u, &piece);
+        if (part.keys > 0 || was_written(u, &part)) {
+            add(u, &part);
         }
     }
     if (u->count > USAGE_GROUPS_MAX) {

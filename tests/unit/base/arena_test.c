@@ -12,15 +12,15 @@ static void test_allocations_are_aligned_and_do_not_overlap(void **state)
 {
     (void)state;
     struct arena a = {0};
-    uint8_t *pieces[300];
+    uint8_t *chunks[300];
     for (size_t i = 0; i < 300; i++) {
-        pieces[i] = arena_alloc(&a, i);
-        assert_int_equal((uintptr_t)pieces[i] % 16, 0);
-        memset(pieces[i], (int)(i & 0xff), i);
+        chunks[i] = arena_alloc(&a, i);
+        assert_int_equal((uintptr_t)chunks[i] % 16, 0);
+        memset(chunks[i], (int)(i & 0xff), i);
     }
     for (size_t i = 0; i < 300; i++) {
         for (size_t k = 0; k < i; k++) {
-            assert_int_equal(pieces[i][k], i & 0xff);
+            assert_int_equal(chunks[i][k], i & 0xff);
         }
     }
     arena_free(&a);

@@ -400,16 +400,16 @@ static struct {
     int error;
 } kept;
 
-static int write_index_cache(struct core_env *env, const struct kv_cache_chunk *piece)
+static int write_index_cache(struct core_env *env, const struct kv_cache_chunk *chunk)
 {
     (void)env;
-    kept.firsts += piece->kind == KV_CACHE_CHUNK_FIRST;
-    kept.behind += piece->kind == KV_CACHE_CHUNK_APPENDED;
-    kept.lasts += piece->last;
+    kept.firsts += chunk->kind == KV_CACHE_CHUNK_FIRST;
+    kept.behind += chunk->kind == KV_CACHE_CHUNK_APPENDED;
+    kept.lasts += chunk->last;
     return kept.error;
 }
 
-static void keep_pieces(struct core_fixture *bed)
+static void keep_chunks(struct core_fixture *bed)
 {
     bed->env.write_index_cache = write_index_cache;
 }
@@ -417,7 +417,7 @@ static void keep_pieces(struct core_fixture *bed)
 static void test_the_index_is_kept_after_enough_changes(void **state)
 {
     (void)state;
-    struct core_fixture bed = {.attach = keep_pieces, .index_cache_changes = 10};
+    struct core_fixture bed = {.attach = keep_chunks, .index_cache_changes = 10};
     struct bed_request request;
     memset(&kept, 0, sizeof kept);
     settle(&bed);
@@ -442,7 +442,7 @@ static void test_the_index_is_kept_after_enough_changes(void **state)
 static void test_an_index_that_cannot_be_kept_is_tried_again_much_later(void **state)
 {
     (void)state;
-    struct core_fixture bed = {.attach = keep_pieces, .index_cache_changes = 10};
+    struct core_fixture bed = {.attach = keep_chunks, .index_cache_changes = 10};
     memset(&kept, 0, sizeof kept);
     kept.error = ERR_IO;
     settle(&bed);

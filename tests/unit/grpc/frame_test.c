@@ -15,7 +15,7 @@ static void put(struct buffer *out, bool compressed, const char *message)
 }
 
 /* Reads `stream` in pieces of `step` bytes and tells the messages one after another, '|' behind each. */
-static void read_in_pieces(struct bytes stream, size_t step, struct buffer *transcript)
+static void read_in_chunks(struct bytes stream, size_t step, struct buffer *transcript)
 {
     struct frame_reader reader = {.limit = 100};
     for (size_t at = 0; at < stream.len; at += step) {
@@ -42,7 +42,7 @@ static void test_messages_are_the_same_however_the_bytes_are_cut(void **state)
     put(&stream, false, "end");
     for (size_t step = 1; step <= stream.len; step++) {
         struct buffer transcript = {0};
-        read_in_pieces(buffer_bytes(&stream), step, &transcript);
+        read_in_chunks(buffer_bytes(&stream), step, &transcript);
         buffer_append(&transcript, "", 1);
         assert_string_equal((const char *)transcript.data, "hello||packed+|end|");
         buffer_free(&transcript);

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#define FOLDER "tests/data/raft"
+#define DIRECTORY "tests/data/raft"
 
 enum { FILES_MAX = 64 };
 
@@ -169,11 +169,11 @@ int main(void)
 {
     char *paths[FILES_MAX];
     size_t count = 0;
-    DIR *dir = opendir(FOLDER);
+    DIR *dir = opendir(DIRECTORY);
     for (struct dirent *e = NULL; dir != NULL && count < FILES_MAX && (e = readdir(dir)) != NULL;) {
         size_t len = strlen(e->d_name);
         if (len > 4 && strcmp(e->d_name + len - 4, ".txt") == 0) {
-            paths[count++] = mem_printf(FOLDER "/%s", e->d_name);
+            paths[count++] = mem_printf(DIRECTORY "/%s", e->d_name);
         }
     }
     closedir(dir);

@@ -21,22 +21,22 @@
 #define SAMPLE "tests/data/etcd/snapshot.db.gz"
 
 struct bed {
-    char folder[64];
+    char directory[64];
     char *snapshot, *backend;
 };
 
 static void bed_open(struct bed *bed)
 {
-    *bed = (struct bed){.folder = "/tmp/kedge-install.XXXXXX"};
-    assert_non_null(mkdtemp(bed->folder));
-    bed->snapshot = mem_printf("%s/image", bed->folder);
-    bed->backend = mem_printf("%s/db.tmp.1", bed->folder);
+    *bed = (struct bed){.directory = "/tmp/kedge-install.XXXXXX"};
+    assert_non_null(mkdtemp(bed->directory));
+    bed->snapshot = mem_printf("%s/image", bed->directory);
+    bed->backend = mem_printf("%s/db.tmp.1", bed->directory);
 }
 
 static unsigned files(const struct bed *bed)
 {
     unsigned n = 0;
-    DIR *stream = opendir(bed->folder);
+    DIR *stream = opendir(bed->directory);
     assert_non_null(stream);
     for (struct dirent *entry; (entry = readdir(stream)) != NULL;) {
         n += entry->d_name[0] != '.';
@@ -47,7 +47,7 @@ static unsigned files(const struct bed *bed)
 
 static void bed_close(struct bed *bed)
 {
-    char *command = mem_printf("rm -r %s", bed->folder);
+    char *command = mem_printf("rm -r %s", bed->directory);
     assert_int_equal(system(command), 0);
     free(command);
     free(bed->snapshot);

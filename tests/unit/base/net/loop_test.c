@@ -185,10 +185,10 @@ static void dial_and_wait(struct fixture *f, const char *host, int port, char *o
 static void test_unix_socket_is_listened_on_and_removed(void **state)
 {
     struct fixture *f = *state;
-    char folder[] = "/tmp/kedge-net-XXXXXX", path[64], reason[256], outcome[256];
+    char directory[] = "/tmp/kedge-net-XXXXXX", path[64], reason[256], outcome[256];
     int count = 0;
-    assert_non_null(mkdtemp(folder));
-    snprintf(path, sizeof path, "%s/socket", folder);
+    assert_non_null(mkdtemp(directory));
+    snprintf(path, sizeof path, "%s/socket", directory);
     struct listener listener = {.on_accept = accepted, .on_gone = gone, .owner = &count};
     assert_int_equal(listener_open(&listener, &f->loop, path, -1, reason, sizeof reason), 0);
     dial_and_wait(f, path, -1, outcome);
@@ -206,7 +206,7 @@ static void test_unix_socket_is_listened_on_and_removed(void **state)
     dial_and_wait(f, path, -1, outcome);
     snprintf(reason, sizeof reason, "dial unix %s: connect: no such file or directory", path);
     assert_string_equal(outcome, reason);
-    rmdir(folder);
+    rmdir(directory);
 }
 
 static void test_address_in_use_is_told_as_go_does(void **state)

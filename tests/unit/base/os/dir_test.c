@@ -22,17 +22,17 @@
 static void test_a_folder_is_synced_by_its_own_name_and_by_that_of_a_file_in_it(void **state)
 {
     (void)state;
-    char folder[] = "/tmp/kedge-folder.XXXXXX";
-    assert_non_null(mkdtemp(folder));
+    char directory[] = "/tmp/kedge-folder.XXXXXX";
+    assert_non_null(mkdtemp(directory));
     char *before = getcwd(NULL, 0);
-    assert_int_equal(chdir(folder), 0);
-    assert_int_equal(dir_sync(folder), 0);
+    assert_int_equal(chdir(directory), 0);
+    assert_int_equal(dir_sync(directory), 0);
     assert_int_equal(dir_sync_of("there_is_no_such_file"), 0);
     assert_int_equal(dir_sync_of("/there_is_no_such_file"), 0);
     assert_int_equal(dir_sync_of("./there_is_no_such_file"), 0);
     assert_int_equal(chdir(before), 0);
     free(before);
-    assert_int_equal(rmdir(folder), 0);
+    assert_int_equal(rmdir(directory), 0);
 }
 
 static void test_what_is_no_folder_is_told(void **state)
@@ -49,11 +49,11 @@ static void test_what_is_no_folder_is_told(void **state)
 static void test_folders_above_are_made(void **state)
 {
     (void)state;
-    char folder[] = "/tmp/kedge-folder.XXXXXX";
+    char directory[] = "/tmp/kedge-folder.XXXXXX";
     struct stat info;
-    assert_non_null(mkdtemp(folder));
+    assert_non_null(mkdtemp(directory));
     char *before = getcwd(NULL, 0);
-    assert_int_equal(chdir(folder), 0);
+    assert_int_equal(chdir(directory), 0);
     for (int times = 0; times < 2; times++) {
         assert_int_equal(dir_make_parents("a//b/./c"), 0);
         assert_int_equal(dir_make_parents("c"), 0);
@@ -71,7 +71,7 @@ static void test_folders_above_are_made(void **state)
     assert_int_equal(rmdir("a"), 0);
     assert_int_equal(chdir(before), 0);
     free(before);
-    assert_int_equal(rmdir(folder), 0);
+    assert_int_equal(rmdir(directory), 0);
 }
 
 static bool write_file(const char *path, const char *text)

@@ -15,13 +15,13 @@
 
 /* A machine's files in a folder: /proc/self/cgroup as `groups`, /sys/fs/cgroup as `root`. */
 struct machine {
-    char folder[64], groups[96], root[96];
+    char directory[64], groups[96], root[96];
 };
 
 static void put(const struct machine *m, const char *path, const char *text)
 {
     char full[256];
-    snprintf(full, sizeof full, "%s/%s", m->folder, path);
+    snprintf(full, sizeof full, "%s/%s", m->directory, path);
     assert_int_equal(dir_make_parents(full), 0);
     FILE *file = fopen(full, "w");
     assert_non_null(file);
@@ -32,10 +32,10 @@ static void put(const struct machine *m, const char *path, const char *text)
 static int set_up(void **state)
 {
     static struct machine machine;
-    strcpy(machine.folder, "/tmp/kedge-memory.XXXXXX");
-    assert_non_null(mkdtemp(machine.folder));
-    snprintf(machine.groups, sizeof machine.groups, "%s/groups", machine.folder);
-    snprintf(machine.root, sizeof machine.root, "%s/root", machine.folder);
+    strcpy(machine.directory, "/tmp/kedge-memory.XXXXXX");
+    assert_non_null(mkdtemp(machine.directory));
+    snprintf(machine.groups, sizeof machine.groups, "%s/groups", machine.directory);
+    snprintf(machine.root, sizeof machine.root, "%s/root", machine.directory);
     *state = &machine;
     return 0;
 }
@@ -49,7 +49,7 @@ static int remove_one(const char *path, const struct stat *info, int kind, struc
 static int tear_down(void **state)
 {
     struct machine *m = *state;
-    return nftw(m->folder, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+    return nftw(m->directory, remove_one, 8, FTW_DEPTH | FTW_PHYS);
 }
 
 static uint64_t limit(const struct machine *m)

@@ -24,10 +24,10 @@ static void test_links_are_not_followed(void **state)
 {
     (void)state;
     static const char *const files[] = {"model", "outside", "linked", "tree/file"};
-    char folder[] = "/tmp/kedge-owner.XXXXXX";
+    char directory[] = "/tmp/kedge-owner.XXXXXX";
     int before = open(".", O_RDONLY | O_CLOEXEC);
-    assert_non_null(mkdtemp(folder));
-    assert_int_equal(chdir(folder), 0);
+    assert_non_null(mkdtemp(directory));
+    assert_int_equal(chdir(directory), 0);
     assert_int_equal(mkdir("tree", 0700), 0);
     for (size_t i = 0; i < 4; i++) {
         assert_int_equal(close(creat(files[i], 0600)), 0);
@@ -50,7 +50,7 @@ static void test_links_are_not_followed(void **state)
         assert_int_equal(unlink(files[i]), 0);
     }
     assert_int_equal(unlink("tree/symbolic") + unlink("tree/hard") + rmdir("tree"), 0);
-    assert_int_equal(fchdir(before) + close(before) + rmdir(folder), 0);
+    assert_int_equal(fchdir(before) + close(before) + rmdir(directory), 0);
 }
 
 int main(void)

@@ -13,19 +13,19 @@
 
 enum { SOMEBODY = 65534 };
 
-/* FOLDER/mine is root's alone, FOLDER/file everybody's to read. */
+/* DIRECTORY/mine is root's alone, DIRECTORY/file everybody's to read. */
 static int set_up(void **state)
 {
-    char *folder = mem_strdup("/tmp/kedge-permission.XXXXXX");
-    assert_non_null(mkdtemp(folder));
-    assert_int_equal(chmod(folder, 0755), 0);
-    char *mine = mem_printf("%s/mine", folder), *file = mem_printf("%s/file", folder);
+    char *directory = mem_strdup("/tmp/kedge-permission.XXXXXX");
+    assert_non_null(mkdtemp(directory));
+    assert_int_equal(chmod(directory, 0755), 0);
+    char *mine = mem_printf("%s/mine", directory), *file = mem_printf("%s/file", directory);
     assert_int_equal(mkdir(mine, 0700), 0);
     fclose(fopen(file, "w"));
     assert_int_equal(chmod(file, 0644), 0);
     free(mine);
     free(file);
-    *state = folder;
+    *state = directory;
     return 0;
 }
 
@@ -39,14 +39,14 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* What refuses FOLDER/PATH, relative to the folder; "" = nothing does. */
-static void expect_lacking(const char *folder, const char *path, int mode, const char *expected)
+/* What refuses DIRECTORY/PATH, relative to the folder; "" = nothing does. */
+static void expect_lacking(const char *directory, const char *path, int mode, const char *expected)
 {
     struct arena arena = {0};
     struct permission found;
-    bool given = permission_given(&arena, arena_printf(&arena, "%s%s", folder, path), mode, &found);
+    bool given = permission_given(&arena, arena_printf(&arena, "%s%s", directory, path), mode, &found);
     const char *lacking = given ? NULL : found.text;
-    const char *refusing = arena_printf(&arena, "%s%s is owned by user 0 ", folder, expected);
+    const char *refusing = arena_printf(&arena, "%s%s is owned by user 0 ", directory, expected);
     CHECK(*expected == '\0' ? lacking == NULL : lacking != NULL && strncmp(lacking, refusing, strlen(refusing)) == 0,
           "%s: %s", path, lacking == NULL ? "nothing" : lacking);
     arena_free(&arena);
@@ -54,19 +54,19 @@ static void expect_lacking(const char *folder, const char *path, int mode, const
 
 static void test_the_first_that_refuses_is_named(void **state)
 {
-    const char *folder = *state;
+    const char *directory = *state;
     if (getuid() != 0) {
         skip();
     }
     pid_t child = fork();
     if (child == 0) {
         CHECK(setgid(SOMEBODY) == 0 && setuid(SOMEBODY) == 0);
-        expect_lacking(folder, "/mine", R_OK | X_OK, "/mine");
-        expect_lacking(folder, "/mine/a/b", R_OK, "/mine");
-        expect_lacking(folder, "/file", R_OK, "");
-        expect_lacking(folder, "/file", R_OK | W_OK, "/file");
-        expect_lacking(folder, "/file/below", R_OK, ""); /* no folder: that is not a matter of permissions */
-        expect_lacking(folder, "/file", R_OK | X_OK, "");
+        expect_lacking(directory, "/mine", R_OK | X_OK, "/mine");
+        expect_lacking(directory, "/mine/a/b", R_OK, "/mine");
+        expect_lacking(directory, "/file", R_OK, "");
+        expect_lacking(directory, "/file", R_OK | W_OK, "/file");
+        expect_lacking(directory, "/file/below", R_OK, ""); /* no folder: that is not a matter of permissions */
+        expect_lacking(directory, "/file", R_OK | X_OK, "");
         _exit(0);
     }
     int status;

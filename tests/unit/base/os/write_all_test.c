@@ -27,10 +27,10 @@ static void *read_all(void *arg)
     sigset_t all;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, NULL);
-    uint8_t piece[4096];
-    for (ssize_t n; (n = read(r->fd, piece, sizeof piece)) > 0; usleep(50)) {
+    uint8_t chunk[4096];
+    for (ssize_t n; (n = read(r->fd, chunk, sizeof chunk)) > 0; usleep(50)) {
         for (ssize_t i = 0; i < n; i++) {
-            r->wrong += piece[i] != (uint8_t)(r->len++ % 251);
+            r->wrong += chunk[i] != (uint8_t)(r->len++ % 251);
         }
     }
     return NULL;

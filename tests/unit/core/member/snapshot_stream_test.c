@@ -17,7 +17,7 @@ enum { VALUE_BYTES = 100000, PUTS = 8 };
 struct taker {
     struct snapshot_stream feed;
     struct core_fixture bed;
-    struct snapshot_chunk piece;
+    struct snapshot_chunk chunk;
     struct buffer bytes;
     unsigned opened, ready, failed, closed;
     int error;
@@ -63,7 +63,7 @@ static void taker_open(struct taker *t)
         assert_int_equal(core_fixture_put_bytes(&t->bed, &put, key, VALUE_BYTES), 0);
         core_fixture_run(&t->bed);
     }
-    t->feed = (struct snapshot_stream){.target = &target, .piece_blobs = 2, .checksum = true};
+    t->feed = (struct snapshot_stream){.target = &target, .chunk_blobs = 2, .checksum = true};
     assert_int_equal(snapshot_stream_open(&t->feed, t->bed.core), 0);
 }
 
@@ -76,14 +76,14 @@ static void taker_close(struct taker *t)
 
 static bool take(struct taker *t)
 {
-    if (!snapshot_stream_take(&t->feed, &t->piece)) {
+    if (!snapshot_stream_take(&t->feed, &t->chunk)) {
         return false;
     }
-    for (size_t i = 0; i < t->piece.count; i++) {
-        struct bytes blob = shared_bytes(t->piece.blobs[i]);
+    for (size_t i = 0; i < t->chunk.count; i++) {
+        struct bytes blob = shared_bytes(t->chunk.blobs[i]);
         buffer_append(&t->bytes, blob.data, blob.len);
     }
-    snapshot_chunk_free(&t->piece);
+    snapshot_chunk_free(&t->chunk);
     return true;
 }
 
@@ -97,14 +97,14 @@ static void test_the_snapshot_is_whole_and_its_checksum_comes_with_the_last_piec
     core_fixture_run(&t.bed);
     assert_int_equal(t.opened, 1);
     assert_int_equal(t.feed.view->revision, 1 + PUTS);
-    while (!t.piece.last) {
+    while (!t.chunk.last) {
         assert_true(take(&t));
         core_fixture_run(&t.bed);
     }
     assert_int_equal(t.bytes.len, snapshot_stream_bytes(&t.feed));
     assert_in_range(t.bytes.len, PUTS * VALUE_BYTES, 2 * PUTS * VALUE_BYTES);
     SHA256(t.bytes.data, t.bytes.len, checksum);
-    assert_memory_equal(t.piece.checksum, checksum, sizeof checksum);
+    assert_memory_equal(t.chunk.checksum, checksum, sizeof checksum);
     assert_int_equal(sample_read(buffer_bytes(&t.bytes), false, NULL, &reason), 0);
     snapshot_stream_close(&t.feed);
     taker_close(&t);

@@ -16,7 +16,7 @@ enum kind { MEMORY, LMDB };
 
 struct fixture {
     enum kind kind;
-    char folder[64];
+    char directory[64];
     char path[80];
     struct backend *b;
 };
@@ -52,9 +52,9 @@ static int setup(void **state, enum kind kind)
 {
     struct fixture *f = mem_zalloc(sizeof *f);
     f->kind = kind;
-    snprintf(f->folder, sizeof f->folder, "/tmp/kedge-backend-XXXXXX");
-    assert_non_null(mkdtemp(f->folder));
-    snprintf(f->path, sizeof f->path, "%s/db", f->folder);
+    snprintf(f->directory, sizeof f->directory, "/tmp/kedge-backend-XXXXXX");
+    assert_non_null(mkdtemp(f->directory));
+    snprintf(f->path, sizeof f->path, "%s/db", f->directory);
     open_store(f);
     *state = f;
     return 0;
@@ -75,7 +75,7 @@ static int teardown(void **state)
     struct fixture *f = *state;
     char command[128];
     backend_close(f->b);
-    snprintf(command, sizeof command, "rm -rf '%s'", f->folder);
+    snprintf(command, sizeof command, "rm -rf '%s'", f->directory);
     assert_int_equal(system(command), 0);
     free(f);
     return 0;

@@ -17,17 +17,17 @@ struct cache {
 /* In slices of so many keys. */
 static void write_some(struct cache *cache, struct index_writing *w, size_t slice)
 {
-    struct buffer piece = {0};
+    struct buffer chunk = {0};
     size_t budget = slice;
-    if (index_writing_step(w, &budget, &piece)) {
-        buffer_append(&cache->bytes, piece.data, piece.len);
-        buffer_free(&piece);
+    if (index_writing_step(w, &budget, &chunk)) {
+        buffer_append(&cache->bytes, chunk.data, chunk.len);
+        buffer_free(&chunk);
     } else { /* what is in it stays there */
         assert_int_equal(budget, 0);
         budget = SIZE_MAX;
-        assert_true(index_writing_step(w, &budget, &piece));
-        buffer_append(&cache->bytes, piece.data, piece.len);
-        buffer_free(&piece);
+        assert_true(index_writing_step(w, &budget, &chunk));
+        buffer_append(&cache->bytes, chunk.data, chunk.len);
+        buffer_free(&chunk);
     }
 }
 
@@ -41,7 +41,7 @@ static void write_snapshot(struct cache *cache, const struct index *index, int64
     index_writing_end(&w);
 }
 
-static bool read_piece(void *arg, uint8_t *to, size_t len)
+static bool read_chunk(void *arg, uint8_t *to, size_t len)
 {
     struct cache *cache = arg;
     if (len > cache->bytes.len - cache->at) {
@@ -55,7 +55,7 @@ static bool read_piece(void *arg, uint8_t *to, size_t len)
 static struct index_cache *read_snapshot(struct cache *cache)
 {
     cache->at = 0;
-    return index_cache_read(read_piece, cache);
+    return index_cache_read(read_chunk, cache);
 }
 
 static void change_key(struct index *index, struct index_digest *digest, struct bytes name, int64_t main, bool dies)

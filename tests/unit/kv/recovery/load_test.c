@@ -107,7 +107,7 @@ static void test_rows_that_are_not_all_of_the_backend_are_refused(void **state)
 
 /* --- with an index that was left ---------------------------------------------------------------------------------- */
 
-static bool read_piece(void *arg, uint8_t *to, size_t len)
+static bool read_chunk(void *arg, uint8_t *to, size_t len)
 {
     struct bytes *cache = arg;
     if (len > cache->len) {
@@ -119,20 +119,20 @@ static bool read_piece(void *arg, uint8_t *to, size_t len)
 }
 
 /* What there is to keep now: slices of so many keys, at most so many pieces. */
-static void keep_pieces(struct kv *kv, struct buffer *cache, struct buffer *next, size_t budget, size_t pieces)
+static void keep_chunks(struct kv *kv, struct buffer *cache, struct buffer *next, size_t budget, size_t chunks)
 {
-    static struct kv_cache_chunk piece; /* what is begun goes on the next time */
-    for (; pieces > 0 && kv_index_cache_step(kv, budget, &piece); pieces--) {
-        struct buffer *to = piece.kind == KV_CACHE_CHUNK_APPENDED ? cache : next;
-        next->len = piece.kind == KV_CACHE_CHUNK_FIRST ? 0 : next->len;
-        buffer_append(to, piece.bytes.data, piece.bytes.len);
-        if (piece.last) {
+    static struct kv_cache_chunk chunk; /* what is begun goes on the next time */
+    for (; chunks > 0 && kv_index_cache_step(kv, budget, &chunk); chunks--) {
+        struct buffer *to = chunk.kind == KV_CACHE_CHUNK_APPENDED ? cache : next;
+        next->len = chunk.kind == KV_CACHE_CHUNK_FIRST ? 0 : next->len;
+        buffer_append(to, chunk.bytes.data, chunk.bytes.len);
+        if (chunk.last) {
             cache->len = 0;
             buffer_append(cache, next->data, next->len);
         }
-        kv_index_cache_state(kv, &piece, true);
-        buffer_free(&piece.bytes);
-        piece = (struct kv_cache_chunk){0};
+        kv_index_cache_state(kv, &chunk, true);
+        buffer_free(&chunk.bytes);
+        chunk = (struct kv_cache_chunk){0};
     }
 }
 
@@ -141,7 +141,7 @@ static struct buffer leave_index(const struct kv_fixture *bed)
     struct buffer cache = {0}, next = {0};
     assert_true(kv_all_stored(bed->kv));
     assert_true(kv_index_cache_begin(bed->kv));
-    keep_pieces(bed->kv, &cache, &next, SIZE_MAX, SIZE_MAX);
+    keep_chunks(bed->kv, &cache, &next, SIZE_MAX, SIZE_MAX);
     assert_true(kv_index_cache_exists(bed->kv));
     buffer_free(&next);
     return cache;
@@ -176,7 +176,7 @@ static bool opens_the_same_as(struct kv_fixture *bed, const struct buffer *cache
     struct kv_config config = bed->config;
     assert_int_equal(kv_open(&config, bed->backend, &plain, NULL), 0);
     config.rows = read_into(kv_rows_count(), bed->backend, large ? 0 : SIZE_MAX);
-    kv_rows_from_cache(config.rows, index_cache_read(read_piece, &rest));
+    kv_rows_from_cache(config.rows, index_cache_read(read_chunk, &rest));
     assert_int_equal(kv_open(&config, bed->backend, &kv, NULL), 0);
     kv_check(kv, true);
     expect_same_keys(plain, kv);
@@ -269,7 +269,7 @@ static void test_an_older_index_is_brought_up_to_date(void **state)
     kv_fixture_compact_run(&bed);
     kv_fixture_commit(&bed);
     expect_state(&bed, &cache, false); /* nobody knows of the death any more */
-    keep_pieces(bed.kv, &cache, &next, 1, SIZE_MAX);
+    keep_chunks(bed.kv, &cache, &next, 1, SIZE_MAX);
     expect_state(&bed, &cache, true);
     buffer_free(&cache);
     buffer_free(&next);
@@ -337,7 +337,7 @@ static void test_an_index_that_is_left_meanwhile(void **state)
             if (random_below(&r, 150) == 0) {
                 kv_index_cache_begin(bed.kv);
             }
-            keep_pieces(bed.kv, &cache, &next, 1 + random_below(&r, 20), 1);
+            keep_chunks(bed.kv, &cache, &next, 1 + random_below(&r, 20), 1);
             if (i > 500 && random_below(&r, 100) == 0) {
                 kv_fixture_commit(&bed);
                 tries++;
@@ -379,7 +379,7 @@ static void compact_some(struct kv_fixture *bed, struct buffer *cache, struct bu
         } else {
             kv_compact_step(bed->kv, deleting ? 1 : 7);
         }
-        keep_pieces(bed->kv, cache, next, SIZE_MAX, SIZE_MAX);
+        keep_chunks(bed->kv, cache, next, SIZE_MAX, SIZE_MAX);
     }
     kv_fixture_commit(bed);
 }
@@ -389,7 +389,7 @@ static void live_on(struct kv_fixture *bed, const struct buffer *cache)
 {
     struct bytes rest = buffer_bytes(cache);
     bed->config.rows = kv_rows_count();
-    kv_rows_from_cache(bed->config.rows, index_cache_read(read_piece, &rest));
+    kv_rows_from_cache(bed->config.rows, index_cache_read(read_chunk, &rest));
     kv_fixture_crash(bed, 0);
     bed->config.rows = NULL;
     assert_true(kv_index_cache_exists(bed->kv));
@@ -516,7 +516,7 @@ static void test_damage_is_found_beside_an_index_too(void **state)
     struct kv_config config = bed.config;
     config.rows = read_into(kv_rows_count(), bed.backend, SIZE_MAX);
     kv_rows_add(config.rows, bytes_str("no revision"), bytes_str("v"));
-    kv_rows_from_cache(config.rows, index_cache_read(read_piece, &rest));
+    kv_rows_from_cache(config.rows, index_cache_read(read_chunk, &rest));
     assert_int_equal(kv_open(&config, bed.backend, &kv, &reason), ERR_CORRUPT_DATA);
     assert_string_equal(reason, "store, table key: a key in table key is not a valid revision");
     free(reason);

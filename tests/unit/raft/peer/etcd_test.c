@@ -26,7 +26,7 @@ struct stand_in {
     struct http1_options options;
     struct peer_transport *transport;
     uint64_t id, etcd_id;
-    char url[160], etcd_url[64], client_url[64], folder[64];
+    char url[160], etcd_url[64], client_url[64], directory[64];
     pid_t etcd;
     bool gone;
 
@@ -169,7 +169,7 @@ static void exec_etcd(struct stand_in *s)
     int log = open("/dev/null", O_WRONLY);
     dup2(log, 1);
     dup2(log, 2);
-    execl(ETCD, ETCD, "--name=e", "--data-dir", s->folder, "--initial-cluster", cluster, "--initial-cluster-token",
+    execl(ETCD, ETCD, "--name=e", "--data-dir", s->directory, "--initial-cluster", cluster, "--initial-cluster-token",
           "stand-in", "--listen-peer-urls", s->etcd_url, "--initial-advertise-peer-urls", s->etcd_url,
           "--listen-client-urls", s->client_url, "--advertise-client-urls", s->client_url, (char *)NULL);
     _exit(127);
@@ -190,8 +190,8 @@ static int set_up(void **state)
     snprintf(s->url, sizeof s->url, "http://%s", s->listener.address);
     snprintf(s->etcd_url, sizeof s->etcd_url, "http://127.0.0.1:%d", free_port(s));
     snprintf(s->client_url, sizeof s->client_url, "http://127.0.0.1:%d", free_port(s));
-    snprintf(s->folder, sizeof s->folder, "/tmp/kedge-stand-in-XXXXXX");
-    assert_non_null(mkdtemp(s->folder));
+    snprintf(s->directory, sizeof s->directory, "/tmp/kedge-stand-in-XXXXXX");
+    assert_non_null(mkdtemp(s->directory));
     const char *own[] = {s->url}, *other[] = {s->etcd_url};
     s->id = ids_member(own, 1, "stand-in");
     s->etcd_id = ids_member(other, 1, "stand-in");
@@ -231,7 +231,7 @@ static int tear_down(void **state)
             loop_step(&s->loop, 1);
         }
         loop_close(&s->loop);
-        snprintf(command, sizeof command, "rm -rf %s", s->folder);
+        snprintf(command, sizeof command, "rm -rf %s", s->directory);
         assert_int_equal(system(command), 0);
     }
     free(s);
@@ -250,7 +250,7 @@ static int tear_down(void **state)
 
 /* --- what is seen ------------------------------------------------------------------------------------------------- */
 
-struct question {
+struct query {
     struct peer_call call;
     bool done;
     int error;
@@ -259,7 +259,7 @@ struct question {
 
 static void on_done(struct peer_call *call, int error)
 {
-    struct question *q = call->owner;
+    struct query *q = call->owner;
     q->done = true;
     q->error = error;
     snprintf(q->answer, sizeof q->answer, "%.*s", (int)call->answer.len, (const char *)call->answer.data);
@@ -267,7 +267,7 @@ static void on_done(struct peer_call *call, int error)
 
 static void ask_for_members(struct stand_in *s)
 {
-    struct question q = {0};
+    struct query q = {0};
     q.call = (struct peer_call){
         .to = s->etcd_id, .method = "GET", .path = "/members", .timeout_ms = 2000, .done = on_done, .owner = &q};
     peer_call_start(s->transport, &q.call);

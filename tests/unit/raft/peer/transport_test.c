@@ -378,7 +378,7 @@ static void test_a_source_that_is_not_ready_is_waited_for(void **state)
     assert_int_equal(B->begun, 1); /* the message is there */
     assert_int_equal(B->snapshot_bytes.len, 0);
     s.starving = false;
-    s.piece = 1000;
+    s.chunk = 1000;
     peer_source_ready(&s.source);
     while (A->reported_ok == 0 && B->snapshot_bytes.len < 200000) {
         peer_source_ready(&s.source);

@@ -39,9 +39,9 @@ static int listen_at(const char *path)
 static void test_signals_take_no_line_from_a_socket(void **state)
 {
     (void)state;
-    char folder[] = "/tmp/kedge-audit.XXXXXX", target[64], packet[512];
-    assert_non_null(mkdtemp(folder));
-    snprintf(target, sizeof target, "unix:%s/socket", folder);
+    char directory[] = "/tmp/kedge-audit.XXXXXX", target[64], packet[512];
+    assert_non_null(mkdtemp(directory));
+    snprintf(target, sizeof target, "unix:%s/socket", directory);
     int fd = listen_at(target + strlen("unix:"));
     assert_int_equal(sigaction(SIGUSR1, &(struct sigaction){.sa_handler = interrupted}, NULL), 0); /* no SA_RESTART */
     struct loop loop;
@@ -67,7 +67,7 @@ static void test_signals_take_no_line_from_a_socket(void **state)
     loop_close(&loop);
     close(fd);
     unlink(target + strlen("unix:"));
-    rmdir(folder);
+    rmdir(directory);
 }
 
 int main(void)

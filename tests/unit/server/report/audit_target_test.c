@@ -13,15 +13,15 @@
 
 #include <cmocka.h>
 
-static char folder[64], path[80], before[80];
+static char directory[64], path[80], before[80];
 
 static int set_up(void **state)
 {
     (void)state;
-    snprintf(folder, sizeof folder, "/tmp/kedge-audit.XXXXXX");
-    assert_non_null(mkdtemp(folder));
-    snprintf(path, sizeof path, "%s/log", folder);
-    snprintf(before, sizeof before, "%s/log.1", folder);
+    snprintf(directory, sizeof directory, "/tmp/kedge-audit.XXXXXX");
+    assert_non_null(mkdtemp(directory));
+    snprintf(path, sizeof path, "%s/log", directory);
+    snprintf(before, sizeof before, "%s/log.1", directory);
     return 0;
 }
 
@@ -30,7 +30,7 @@ static int tear_down(void **state)
     (void)state;
     unlink(path);
     unlink(before);
-    return rmdir(folder);
+    return rmdir(directory);
 }
 
 static size_t size_of(const char *name)
@@ -116,11 +116,11 @@ static void test_a_file_that_was_deleted_is_made_again(void **state)
     int error;
     write_lines(&target, 0, 10, 100);
     unlink(path);
-    rmdir(folder);
+    rmdir(directory);
     add_lines(&lines, 10, 10, 100);
     assert_int_equal(audit_target_write(&target, buffer_bytes(&lines), &error), 0);
     assert_int_equal(error, ENOENT);
-    assert_int_equal(mkdir(folder, 0700), 0);
+    assert_int_equal(mkdir(directory, 0700), 0);
     assert_int_equal(audit_target_write(&target, buffer_bytes(&lines), &error), lines.len);
     assert_int_equal(read_lines(path, &first), 10);
     assert_int_equal(first, 10);

@@ -15,11 +15,11 @@
 static void test_a_file_that_cannot_be_changed_is_written_on(void **state)
 {
     (void)state;
-    char folder[] = "/tmp/kedge-log.XXXXXX", path[64], text[64] = "";
+    char directory[] = "/tmp/kedge-log.XXXXXX", path[64], text[64] = "";
     struct log_file file = {.path = path, .rotation = {.enabled = true, .max_bytes = 8}};
     struct rlimit limit, none;
-    assert_non_null(mkdtemp(folder));
-    snprintf(path, sizeof path, "%s/e.log", folder);
+    assert_non_null(mkdtemp(directory));
+    snprintf(path, sizeof path, "%s/e.log", directory);
     assert_int_equal(log_file_open(&file), 0);
     log_file_write(&file, bytes_str("first\n"));
     getrlimit(RLIMIT_NOFILE, &limit);
@@ -40,7 +40,7 @@ static void test_a_file_that_cannot_be_changed_is_written_on(void **state)
     fclose(stream);
     close(file.fd);
     char command[96];
-    snprintf(command, sizeof command, "rm -r %s", folder);
+    snprintf(command, sizeof command, "rm -r %s", directory);
     assert_int_equal(system(command), 0);
 }
 

@@ -14,22 +14,22 @@
 
 #include <cmocka.h>
 
-#define FOLDER_BYTES 32
+#define DIRECTORY_BYTES 32
 
 struct bed {
-    char folder[FOLDER_BYTES];
+    char directory[DIRECTORY_BYTES];
     struct arena arena;
 };
 
 static void open_bed(struct bed *bed)
 {
-    *bed = (struct bed){.folder = "/tmp/tokens-XXXXXX"};
-    assert_non_null(mkdtemp(bed->folder));
+    *bed = (struct bed){.directory = "/tmp/tokens-XXXXXX"};
+    assert_non_null(mkdtemp(bed->directory));
 }
 
 static void close_bed(struct bed *bed)
 {
-    assert_int_equal(system(arena_printf(&bed->arena, "rm -r %s", bed->folder)), 0);
+    assert_int_equal(system(arena_printf(&bed->arena, "rm -r %s", bed->directory)), 0);
     arena_free(&bed->arena);
 }
 
@@ -37,10 +37,10 @@ static void close_bed(struct bed *bed)
 static void make_pair(struct bed *bed, const char *kind, EVP_PKEY *key)
 {
     assert_non_null(key);
-    FILE *file = fopen(arena_printf(&bed->arena, "%s/%s.key", bed->folder, kind), "we");
+    FILE *file = fopen(arena_printf(&bed->arena, "%s/%s.key", bed->directory, kind), "we");
     assert_int_equal(PEM_write_PrivateKey(file, key, NULL, NULL, 0, NULL, NULL), 1);
     fclose(file);
-    file = fopen(arena_printf(&bed->arena, "%s/%s.pub", bed->folder, kind), "we");
+    file = fopen(arena_printf(&bed->arena, "%s/%s.pub", bed->directory, kind), "we");
     assert_int_equal(PEM_write_PUBKEY(file, key), 1);
     fclose(file);
     EVP_PKEY_free(key);
@@ -51,7 +51,7 @@ static const char *try_open(struct bed *bed, const char *options, struct auth_si
 {
     const char *text = "";
     for (const char *c = options; *c != '\0'; c++) {
-        text = *c == '@' ? arena_printf(&bed->arena, "%s%s", text, bed->folder)
+        text = *c == '@' ? arena_printf(&bed->arena, "%s%s", text, bed->directory)
                          : arena_printf(&bed->arena, "%s%c", text, *c);
     }
     return token_signer_open(text, &bed->arena, signer);
@@ -162,7 +162,7 @@ static void test_a_token_must_say_a_user_and_a_revision(void **state)
     struct bed bed;
     open_bed(&bed);
     make_pair(&bed, "secret", EVP_PKEY_Q_keygen(NULL, NULL, "ED25519"));
-    const char *reason = NULL, *secret = arena_printf(&bed.arena, "%s/secret.key", bed.folder);
+    const char *reason = NULL, *secret = arena_printf(&bed.arena, "%s/secret.key", bed.directory);
     struct token_key *key = token_key_open("HS256", "", secret, &bed.arena, &reason);
     struct auth_signer *reader = must_open(&bed, "jwt,sign-method=HS256,priv-key=@/secret.key");
     for (size_t i = 0; i < sizeof claims / sizeof claims[0]; i++) {

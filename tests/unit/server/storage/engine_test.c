@@ -33,7 +33,7 @@ static int open_file(const struct wal_fs *self, const char *path, unsigned flags
 }
 
 struct bed {
-    char folder[64];
+    char directory[64];
     char *wal_dir, *snap_dir;
     struct loop loop;
     struct engine engine;
@@ -47,10 +47,10 @@ static void bed_open(struct bed *bed)
     fs.open = open_file;
     atomic_store(&full, false);
     atomic_store(&broken, false);
-    *bed = (struct bed){.folder = "/tmp/kedge-engine.XXXXXX"};
-    assert_non_null(mkdtemp(bed->folder));
-    bed->wal_dir = mem_printf("%s/wal", bed->folder);
-    bed->snap_dir = bed->folder;
+    *bed = (struct bed){.directory = "/tmp/kedge-engine.XXXXXX"};
+    assert_non_null(mkdtemp(bed->directory));
+    bed->wal_dir = mem_printf("%s/wal", bed->directory);
+    bed->snap_dir = bed->directory;
     list_init(&bed->finished);
     assert_int_equal(loop_init(&bed->loop), 0);
     const struct wal_config config = {
@@ -68,7 +68,7 @@ static void bed_close(struct bed *bed)
     engine_stop_threads(&bed->engine);
     engine_close(&bed->engine);
     loop_close(&bed->loop);
-    char *command = mem_printf("rm -r %s", bed->folder);
+    char *command = mem_printf("rm -r %s", bed->directory);
     assert_int_equal(system(command), 0);
     free(command);
     free(bed->wal_dir);

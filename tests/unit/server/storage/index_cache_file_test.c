@@ -20,7 +20,7 @@ enum { KEYS = 800, KEY_BYTES = 1000 }; /* an image of four pieces */
 
 struct bed {
     struct kv_fixture kv;
-    char folder[64], file[96], new_file[112], backend[96];
+    char directory[64], file[96], new_file[112], backend[96];
 };
 
 static void put(struct bed *bed, int number)
@@ -33,11 +33,11 @@ static void put(struct bed *bed, int number)
 static int set_up(void **state)
 {
     struct bed *bed = calloc(1, sizeof *bed);
-    snprintf(bed->folder, sizeof bed->folder, "/tmp/kedge-index.XXXXXX");
-    assert_non_null(mkdtemp(bed->folder));
-    snprintf(bed->file, sizeof bed->file, "%s/" INDEX_CACHE_FILE_NAME, bed->folder);
+    snprintf(bed->directory, sizeof bed->directory, "/tmp/kedge-index.XXXXXX");
+    assert_non_null(mkdtemp(bed->directory));
+    snprintf(bed->file, sizeof bed->file, "%s/" INDEX_CACHE_FILE_NAME, bed->directory);
     snprintf(bed->new_file, sizeof bed->new_file, "%s.new", bed->file);
-    snprintf(bed->backend, sizeof bed->backend, "%s/db", bed->folder);
+    snprintf(bed->backend, sizeof bed->backend, "%s/db", bed->directory);
     close(open(bed->backend, O_CREAT | O_WRONLY, 0600)); /* its size says how much room there must be */
     kv_fixture_open(&bed->kv, NULL);
     for (int i = 0; i < KEYS; i++) {
@@ -55,7 +55,7 @@ static int tear_down(void **state)
     unlink(bed->file);
     unlink(bed->new_file);
     unlink(bed->backend);
-    rmdir(bed->folder);
+    rmdir(bed->directory);
     free(bed);
     return 0;
 }
@@ -75,20 +75,20 @@ static struct buffer content(const char *path)
 static void test_a_stop_while_a_snapshot_is_made_leaves_the_one_before(void **state)
 {
     struct bed *bed = *state;
-    struct index_cache_file running = {.snap_dir = bed->folder};
-    struct kv_cache_chunk piece = {0};
-    index_cache_file_write(bed->folder, bed->kv.kv);
+    struct index_cache_file running = {.snap_dir = bed->directory};
+    struct kv_cache_chunk chunk = {0};
+    index_cache_file_write(bed->directory, bed->kv.kv);
     struct buffer before = content(bed->file);
     put(bed, KEYS); /* too little for another one */
     kv_fixture_commit(&bed->kv);
     assert_true(kv_index_cache_begin(bed->kv.kv));
-    assert_true(kv_index_cache_step(bed->kv.kv, SIZE_MAX, &piece));
-    assert_false(piece.last);
-    assert_int_equal(index_cache_file_append(&running, &piece), 0);
-    kv_index_cache_state(bed->kv.kv, &piece, true);
-    buffer_free(&piece.bytes);
+    assert_true(kv_index_cache_step(bed->kv.kv, SIZE_MAX, &chunk));
+    assert_false(chunk.last);
+    assert_int_equal(index_cache_file_append(&running, &chunk), 0);
+    kv_index_cache_state(bed->kv.kv, &chunk, true);
+    buffer_free(&chunk.bytes);
 
-    index_cache_file_write(bed->folder, bed->kv.kv);
+    index_cache_file_write(bed->directory, bed->kv.kv);
     index_cache_file_close(&running);
     struct buffer after = content(bed->file);
     assert_true(bytes_equal(buffer_bytes(&before), buffer_bytes(&after)));
@@ -101,7 +101,7 @@ static void test_one_that_cannot_have_its_name_goes(void **state)
 {
     struct bed *bed = *state;
     assert_int_equal(mkdir(bed->file, 0700), 0);
-    index_cache_file_write(bed->folder, bed->kv.kv);
+    index_cache_file_write(bed->directory, bed->kv.kv);
     assert_int_equal(access(bed->new_file, F_OK), -1);
     assert_int_equal(rmdir(bed->file), 0);
 }
@@ -110,7 +110,7 @@ static void test_a_database_larger_than_the_free_space_gets_a_cache(void **state
 {
     struct bed *bed = *state;
     assert_int_equal(truncate(bed->backend, (off_t)1 << 42), 0); /* a sparse file */
-    index_cache_file_write(bed->folder, bed->kv.kv);
+    index_cache_file_write(bed->directory, bed->kv.kv);
     assert_int_equal(access(bed->file, F_OK), 0);
 }
 

@@ -22,7 +22,7 @@
 
 struct bed {
     struct wal_fixture *log;
-    char folder[64];
+    char directory[64];
     struct backup_store store;
     struct random random;
 };
@@ -58,9 +58,9 @@ static void put_backup(struct bed *bed, uint64_t index)
 
 static void bed_open(struct bed *bed, void *log, uint64_t seed)
 {
-    *bed = (struct bed){.log = log, .folder = "/tmp/kedge-archive.XXXXXX"};
-    assert_non_null(mkdtemp(bed->folder));
-    bed->store.target = backup_directory_new(bed->folder);
+    *bed = (struct bed){.log = log, .directory = "/tmp/kedge-archive.XXXXXX"};
+    assert_non_null(mkdtemp(bed->directory));
+    bed->store.target = backup_directory_new(bed->directory);
     sound = flaky = *bed->store.target->ops;
     flaky.put = flaky_put;
     bed->store.target->ops = &flaky;
@@ -71,7 +71,7 @@ static void bed_open(struct bed *bed, void *log, uint64_t seed)
 
 static void bed_close(struct bed *bed)
 {
-    char *command = mem_printf("rm -rf %s", bed->folder);
+    char *command = mem_printf("rm -rf %s", bed->directory);
     bed->store.target->ops->free(bed->store.target);
     assert_int_equal(system(command), 0);
     free(command);
@@ -351,13 +351,13 @@ static void test_much_in_a_second_is_stored_as_it_is(void **state)
     while (a.last.index < ENTRIES) {
         assert_int_equal(backup_archive_write(&a, &now, 1), 0);
     }
-    const struct backup_segment *pieces = read_lineage(&bed, &catalog)->segments;
+    const struct backup_segment *chunks = read_lineage(&bed, &catalog)->segments;
     size_t count = catalog.lineages->segment_count;
     for (size_t i = 0; i < count; i++) {
         struct backup_content content;
         struct wal_metadata metadata;
-        assert_int_equal(pieces[i].plain, i + 1 < count); /* the last one is short */
-        assert_int_equal(backup_segment_get(&bed.store, &pieces[i], NULL, &content), 0);
+        assert_int_equal(chunks[i].plain, i + 1 < count); /* the last one is short */
+        assert_int_equal(backup_segment_get(&bed.store, &chunks[i], NULL, &content), 0);
         assert_int_equal(wal_excerpt_read(buffer_bytes(&content.segment), &metadata, count_entry, &found, NULL), 0);
         backup_content_free(&content);
     }
@@ -377,7 +377,7 @@ static void test_a_piece_is_known_by_its_name_alone(void **state)
         "kedge-20261123T120000Z-r5.db", "kedge-00000000000000c1-log-1-2-3-r4-20261123T120000Z.wal.zst",
         "kedge-00000000000000c1-log-0000000000000002-0000000000000001-1-r4-20261123T120000Z.wal.zst",
         "kedge-00000000000000c1-log-0000000000000001-0000000000000002-1-r4-20261123T120000Z.wal.zst.part"};
-    struct backup_segment piece = {.cluster_id = UINT64_MAX,
+    struct backup_segment chunk = {.cluster_id = UINT64_MAX,
                                    .first = UINT64_MAX - 1,
                                    .last = {UINT64_MAX, UINT64_MAX},
                                    .revision = INT64_MAX,
@@ -389,10 +389,10 @@ static void test_a_piece_is_known_by_its_name_alone(void **state)
                                    .plain = true,
                                    .sealed = true},
                           back;
-    backup_segment_name(&piece);
-    assert_true(strlen(piece.name) < BACKUP_SEGMENT_NAME_BYTES - 1);
-    assert_true(backup_segment_parse(piece.name, &back));
-    assert_memory_equal(&piece, &back, sizeof piece);
+    backup_segment_name(&chunk);
+    assert_true(strlen(chunk.name) < BACKUP_SEGMENT_NAME_BYTES - 1);
+    assert_true(backup_segment_parse(chunk.name, &back));
+    assert_memory_equal(&chunk, &back, sizeof chunk);
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
         assert_false(backup_segment_parse(others[i], &back));
     }
@@ -471,8 +471,8 @@ static void test_a_backup_reaches_its_own_revision_whatever_the_next_piece_says(
 {
     (void)state;
     struct backup_manifest note = {.index = 10, .revision = 20, .time_s = 1000};
-    struct backup_segment piece = {.first = 5, .last = {12, 1}, .revision = 19, .time_s = 999};
-    const struct backup_lineage lineage = {.backups = &note, .backup_count = 1, .segments = &piece, .segment_count = 1};
+    struct backup_segment chunk = {.first = 5, .last = {12, 1}, .revision = 19, .time_s = 999};
+    const struct backup_lineage lineage = {.backups = &note, .backup_count = 1, .segments = &chunk, .segment_count = 1};
     struct backup_point reach = backup_reach(&lineage, &note, NULL).end;
     assert_int_equal(reach.index, 12);
     assert_int_equal(reach.revision, 20);

@@ -15,25 +15,25 @@
 
 #define NAME "kedge-large.db"
 
-enum { MIB = 1 << 20, PIECE = 300000, PIECES = 350, SIZE = PIECE * PIECES };
+enum { MIB = 1 << 20, CHUNK_BYTES = 300000, CHUNKS = 350, SIZE = CHUNK_BYTES * CHUNKS };
 
 struct bed {
-    char folder[64], path[96];
+    char directory[64], path[96];
     struct backup_target *target;
-    uint8_t piece[PIECE];
+    uint8_t chunk[CHUNK_BYTES];
 };
 
 static int setup(void **state)
 {
     struct bed *bed = mem_zalloc(sizeof *bed);
-    snprintf(bed->folder, sizeof bed->folder, "build/backup_directory_test.XXXXXX");
-    assert_non_null(mkdtemp(bed->folder));
-    snprintf(bed->path, sizeof bed->path, "%s/" NAME, bed->folder);
-    struct backup_target *target = bed->target = backup_directory_new(bed->folder);
+    snprintf(bed->directory, sizeof bed->directory, "build/backup_directory_test.XXXXXX");
+    assert_non_null(mkdtemp(bed->directory));
+    snprintf(bed->path, sizeof bed->path, "%s/" NAME, bed->directory);
+    struct backup_target *target = bed->target = backup_directory_new(bed->directory);
     assert_int_equal(target->ops->begin(target, NAME), 0);
-    for (int i = 0; i < PIECES; i++) {
-        memset(bed->piece, i, PIECE);
-        assert_int_equal(target->ops->write(target, bytes_of(bed->piece, PIECE)), 0);
+    for (int i = 0; i < CHUNKS; i++) {
+        memset(bed->chunk, i, CHUNK_BYTES);
+        assert_int_equal(target->ops->write(target, bytes_of(bed->chunk, CHUNK_BYTES)), 0);
     }
     assert_int_equal(target->ops->finish(target), 0);
     assert_int_equal(target->ops->commit(target), 0);
@@ -46,7 +46,7 @@ static int teardown(void **state)
     struct bed *bed = *state;
     bed->target->ops->free(bed->target);
     unlink(bed->path);
-    assert_int_equal(rmdir(bed->folder), 0);
+    assert_int_equal(rmdir(bed->directory), 0);
     free(bed);
     return 0;
 }
@@ -70,10 +70,10 @@ static void test_what_was_read_leaves_memory_before_the_end(void **state)
         skip();
     }
     assert_int_equal(bed->target->ops->open(bed->target, NAME, &source), 0);
-    for (int i = 0; i < PIECES; i++) {
-        assert_int_equal(source->read(source, (uint64_t)i * PIECE, bed->piece, PIECE, &number), 0);
-        assert_int_equal(bed->piece[0], (uint8_t)i);
-        assert_int_equal(bed->piece[PIECE - 1], (uint8_t)i);
+    for (int i = 0; i < CHUNKS; i++) {
+        assert_int_equal(source->read(source, (uint64_t)i * CHUNK_BYTES, bed->chunk, CHUNK_BYTES, &number), 0);
+        assert_int_equal(bed->chunk[0], (uint8_t)i);
+        assert_int_equal(bed->chunk[CHUNK_BYTES - 1], (uint8_t)i);
     }
     assert_in_range(test_file_in_memory(bed->path, 0, SIZE), 0, 32 * MIB);
     bed->target->ops->close(bed->target, source);

@@ -27,7 +27,7 @@
 #define NOON INT64_C(1795435200)
 
 struct bed {
-    char folder[64];
+    char directory[64];
     struct backup_store store;
     struct backup_policy keep;
     uint64_t lineage, index; /* of the next backup */
@@ -40,18 +40,18 @@ static void bed_open(struct bed *bed, const char *keep)
 {
     struct arena arena = {0};
     const char *reason;
-    *bed = (struct bed){.folder = "/tmp/kedge-backup.XXXXXX", .lineage = 0x11};
-    assert_non_null(mkdtemp(bed->folder));
+    *bed = (struct bed){.directory = "/tmp/kedge-backup.XXXXXX", .lineage = 0x11};
+    assert_non_null(mkdtemp(bed->directory));
     assert_null(backup_policy_parse(&arena, keep, &bed->keep));
     arena_free(&arena);
-    bed->store.target = backup_directory_new(bed->folder);
+    bed->store.target = backup_directory_new(bed->directory);
     sample_unpack(SAMPLE, &bed->snapshot);
     assert_int_equal(sample_status(buffer_bytes(&bed->snapshot), &bed->status, &reason), 0);
 }
 
 static void bed_close(struct bed *bed)
 {
-    char *command = mem_printf("rm -rf %s", bed->folder);
+    char *command = mem_printf("rm -rf %s", bed->directory);
     bed->store.target->ops->free(bed->store.target);
     assert_int_equal(system(command), 0);
     free(command);
@@ -62,7 +62,7 @@ static void bed_close(struct bed *bed)
 static unsigned files(const struct bed *bed)
 {
     unsigned n = 0;
-    DIR *stream = opendir(bed->folder);
+    DIR *stream = opendir(bed->directory);
     assert_non_null(stream);
     for (struct dirent *entry; (entry = readdir(stream)) != NULL;) {
         n += strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
@@ -250,7 +250,7 @@ static void fill(struct buffer *out, size_t len, struct random *random)
 static void test_what_was_packed_can_be_read_anywhere(void **state)
 {
     (void)state;
-    static const size_t lengths[] = {0, 1, ZSTD_PIECE - 1, ZSTD_PIECE, 7 * ZSTD_PIECE + 12345};
+    static const size_t lengths[] = {0, 1, ZSTD_CHUNK - 1, ZSTD_CHUNK, 7 * ZSTD_CHUNK + 12345};
     struct random random;
     random_seed(&random, 3);
     for (size_t n = 0; n < sizeof lengths / sizeof lengths[0]; n++) {
@@ -273,9 +273,9 @@ static void test_what_was_packed_can_be_read_anywhere(void **state)
         assert_non_null(unpacker);
         struct snapshot_source *source = zstd_unpacker_source(unpacker);
         assert_int_equal(source->size, plain.len);
-        uint8_t *out = mem_alloc(3 * ZSTD_PIECE);
+        uint8_t *out = mem_alloc(3 * ZSTD_CHUNK);
         for (int i = 0; i < 50; i++) {
-            size_t from = random_below(&random, plain.len + 1), len = random_below(&random, 3 * ZSTD_PIECE);
+            size_t from = random_below(&random, plain.len + 1), len = random_below(&random, 3 * ZSTD_CHUNK);
             len = len < plain.len - from ? len : plain.len - from;
             assert_int_equal(source->read(source, from, out, len, &number), 0);
             assert_memory_equal(out, plain.data + from, len);
@@ -289,7 +289,7 @@ static void test_what_was_packed_can_be_read_anywhere(void **state)
 
 static void damage(const struct bed *bed, const char *name, off_t at)
 {
-    char *path = mem_printf("%s/%s", bed->folder, name);
+    char *path = mem_printf("%s/%s", bed->directory, name);
     int fd = open(path, O_RDWR);
     uint8_t byte;
     assert_int_equal(pread(fd, &byte, 1, at), 1);
@@ -446,7 +446,7 @@ static void test_retention_removes_the_oldest_with_their_notes_and_leaves_other_
     struct bed bed;
     size_t removed;
     bed_open(&bed, "2");
-    char *other = mem_printf("%s/README", bed.folder);
+    char *other = mem_printf("%s/README", bed.directory);
     close(open(other, O_CREAT | O_WRONLY, 0600));
     for (int i = 0; i < 5; i++) {
         take(&bed, NOON + i * 60, false);
@@ -583,8 +583,8 @@ static void test_leftovers_of_the_dead_go_and_those_of_the_living_stay(void **st
     (void)state;
     struct bed bed;
     bed_open(&bed, "all");
-    char *dead = mem_printf("%s/.kedge-20261123T110000Z-r1.db.part", bed.folder);
-    char *alive = mem_printf("%s/.kedge-20261123T110001Z-r1.db.part", bed.folder);
+    char *dead = mem_printf("%s/.kedge-20261123T110000Z-r1.db.part", bed.directory);
+    char *alive = mem_printf("%s/.kedge-20261123T110001Z-r1.db.part", bed.directory);
     close(open(dead, O_CREAT | O_WRONLY, 0600));
     int fd = open(alive, O_CREAT | O_WRONLY, 0600);
     assert_int_equal(flock(fd, LOCK_EX), 0);
@@ -602,7 +602,7 @@ static void *sweep_on(void *arg)
 {
     struct bed *bed = ((void **)arg)[0];
     atomic_bool *stop = ((void **)arg)[1];
-    struct backup_target *target = backup_directory_new(bed->folder);
+    struct backup_target *target = backup_directory_new(bed->directory);
     while (!atomic_load(stop)) {
         assert_int_equal(target->ops->sweep(target), 0);
     }
@@ -640,14 +640,14 @@ static void test_a_missing_target_is_an_error_and_is_not_made(void **state)
     (void)state;
     struct bed bed;
     bed_open(&bed, "all");
-    assert_int_equal(rmdir(bed.folder), 0);
+    assert_int_equal(rmdir(bed.directory), 0);
     struct backup_writer writer = writer_of(&bed, NOON, false);
     assert_int_equal(backup_writer_begin(&writer), ERR_ABSENT);
     assert_non_null(strstr(bed.store.reason, "No such file or directory"));
     backup_writer_abort(&writer);
     assert_int_equal(backup_catalog_read(&bed.store, &bed.catalog), ERR_ABSENT);
-    assert_int_equal(access(bed.folder, F_OK), -1);
-    assert_int_equal(mkdir(bed.folder, 0700), 0);
+    assert_int_equal(access(bed.directory, F_OK), -1);
+    assert_int_equal(mkdir(bed.directory, 0700), 0);
     take(&bed, NOON, false);
     bed_close(&bed);
 }

@@ -153,7 +153,7 @@ static void test_a_piece_of_the_log_that_cannot_be_read_is_not_damaged(void **st
     (void)state;
     struct target t = {.target = {.ops = &ops}};
     struct backup_store store = {.target = &t.target};
-    const struct backup_segment piece = {.name = "piece", .legacy = true};
+    const struct backup_segment chunk = {.name = "piece", .legacy = true};
     struct backup_content content = {0}, back;
     struct buffer packed = {0};
     struct age_keys keys;
@@ -161,13 +161,13 @@ static void test_a_piece_of_the_log_that_cannot_be_read_is_not_damaged(void **st
     backup_content_pack(&content, &(struct age_recipients){0}, &packed);
     seal(buffer_bytes(&packed), &keys, &t.content);
     t.fails_at = 1;
-    assert_int_equal(backup_segment_get(&store, &piece, &keys, &back), ERR_IO);
+    assert_int_equal(backup_segment_get(&store, &chunk, &keys, &back), ERR_IO);
     t.fails_at = 0;
-    assert_int_equal(backup_segment_get(&store, &piece, &keys, &back), 0);
+    assert_int_equal(backup_segment_get(&store, &chunk, &keys, &back), 0);
     assert_int_equal(back.segment.len, 12);
     backup_content_free(&back);
     t.content.data[t.content.len - 1] ^= 1;
-    assert_int_equal(backup_segment_get(&store, &piece, &keys, &back), ERR_CORRUPT_DATA);
+    assert_int_equal(backup_segment_get(&store, &chunk, &keys, &back), ERR_CORRUPT_DATA);
     backup_content_free(&content);
     buffer_free(&packed);
     buffer_free(&t.content);

@@ -87,12 +87,12 @@ static void put_revision(struct backend *backend, uint64_t main, size_t value_by
 
 static void keep(const char *name, const struct buffer *snapshot)
 {
-    const char *folder = getenv("KEDGE_IMAGE_OUT");
+    const char *directory = getenv("KEDGE_IMAGE_OUT");
     char path[500];
-    if (folder == NULL) {
+    if (directory == NULL) {
         return;
     }
-    snprintf(path, sizeof path, "%s/%s", folder, name);
+    snprintf(path, sizeof path, "%s/%s", directory, name);
     FILE *file = fopen(path, "wb");
     assert_non_null(file);
     assert_int_equal(fwrite(snapshot->data, 1, snapshot->len, file), snapshot->len);

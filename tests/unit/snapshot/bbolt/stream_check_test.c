@@ -52,12 +52,12 @@ static struct buffer file_of(struct shape shape)
     return file.bytes;
 }
 
-static enum stream_check_state check_in_pieces(struct bytes file, size_t piece)
+static enum stream_check_state check_in_chunks(struct bytes file, size_t chunk)
 {
     struct stream_check *check = stream_check_new();
     enum stream_check_state state = STREAM_CHECK_MORE;
-    for (size_t at = 0; at < file.len; at += piece) {
-        state = stream_check_feed(check, bytes_of(file.data + at, piece < file.len - at ? piece : file.len - at));
+    for (size_t at = 0; at < file.len; at += chunk) {
+        state = stream_check_feed(check, bytes_of(file.data + at, chunk < file.len - at ? chunk : file.len - at));
     }
     stream_check_free(check);
     return state;
@@ -68,13 +68,13 @@ static void test_every_shape_of_tree_passes_in_pieces_of_any_size(void **state)
     (void)state;
     static const struct shape shapes[] = {{0, 8, 0},       {1, 8, 0},     {5000, 17, 10}, {300, 8, 3000},
                                           {20, 17, 30000}, {100, 900, 0}, {33, 3000, 0}};
-    static const size_t pieces[] = {13, PAGE_BYTES, PAGE_BYTES + 5, 1 << 20};
+    static const size_t chunks[] = {13, PAGE_BYTES, PAGE_BYTES + 5, 1 << 20};
     for (size_t i = 0; i < sizeof shapes / sizeof shapes[0]; i++) {
         struct buffer file = file_of(shapes[i]);
-        for (size_t k = 0; k < sizeof pieces / sizeof pieces[0]; k++) {
-            assert_int_equal(check_in_pieces(buffer_bytes(&file), pieces[k]), STREAM_CHECK_VALID);
+        for (size_t k = 0; k < sizeof chunks / sizeof chunks[0]; k++) {
+            assert_int_equal(check_in_chunks(buffer_bytes(&file), chunks[k]), STREAM_CHECK_VALID);
         }
-        assert_int_equal(check_in_pieces(bytes_of(file.data, file.len - 1), PAGE_BYTES), STREAM_CHECK_MORE);
+        assert_int_equal(check_in_chunks(bytes_of(file.data, file.len - 1), PAGE_BYTES), STREAM_CHECK_MORE);
         buffer_free(&file);
     }
 }
@@ -85,9 +85,9 @@ static void test_an_export_passes_and_a_snapshot_of_etcd_is_left_to_the_reader(v
     struct buffer own = {0}, etcd = {0};
     struct backend *backend = backend_open_memory();
     sample_export(backend, true, 1 << 20, &own);
-    assert_int_equal(check_in_pieces(buffer_bytes(&own), 1000), STREAM_CHECK_VALID);
+    assert_int_equal(check_in_chunks(buffer_bytes(&own), 1000), STREAM_CHECK_VALID);
     sample_unpack("tests/data/etcd/snapshot.db.gz", &etcd);
-    assert_int_equal(check_in_pieces(buffer_bytes(&etcd), 1000), STREAM_CHECK_UNKNOWN);
+    assert_int_equal(check_in_chunks(buffer_bytes(&etcd), 1000), STREAM_CHECK_UNKNOWN);
     backend_close(backend);
     buffer_free(&own);
     buffer_free(&etcd);
@@ -105,7 +105,7 @@ static void test_no_corrupt_file_passes_that_the_reader_refuses(void **state)
         for (size_t i = 0; i < sizeof changes && (before != 0 || at % PAGE_BYTES < PAGE_HEAD + PAGE_ELEMENT); i++) {
             const char *reason;
             file.data[at] = (uint8_t)(before + changes[i]);
-            if (check_in_pieces(buffer_bytes(&file), file.len) != STREAM_CHECK_VALID) {
+            if (check_in_chunks(buffer_bytes(&file), file.len) != STREAM_CHECK_VALID) {
                 refused++;
             } else if (sample_read(buffer_bytes(&file), false, NULL, &reason) != 0) {
                 fail_msg("byte %zu plus %u passes, but the reader says: %s", at, changes[i], reason);

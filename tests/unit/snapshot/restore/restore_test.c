@@ -26,7 +26,7 @@
 enum { CHECKSUM = 32, PAGE = 4096 };
 
 struct bed {
-    char folder[64];
+    char directory[64];
     char *file, *dir, *wal;
     struct buffer sample;
 };
@@ -45,11 +45,11 @@ static void write_file(const char *path, struct bytes content)
 static int open_bed(void **state)
 {
     struct bed *bed = mem_zalloc(sizeof *bed);
-    snprintf(bed->folder, sizeof bed->folder, "/tmp/kedge-restore.XXXXXX");
-    assert_non_null(mkdtemp(bed->folder));
-    bed->file = mem_printf("%s/file.db", bed->folder);
-    bed->dir = mem_printf("%s/data", bed->folder);
-    bed->wal = mem_printf("%s/log", bed->folder);
+    snprintf(bed->directory, sizeof bed->directory, "/tmp/kedge-restore.XXXXXX");
+    assert_non_null(mkdtemp(bed->directory));
+    bed->file = mem_printf("%s/file.db", bed->directory);
+    bed->dir = mem_printf("%s/data", bed->directory);
+    bed->wal = mem_printf("%s/log", bed->directory);
     sample_unpack(SAMPLE, &bed->sample);
     write_file(bed->file, buffer_bytes(&bed->sample));
     *state = bed;
@@ -59,7 +59,7 @@ static int open_bed(void **state)
 static int close_bed(void **state)
 {
     struct bed *bed = *state;
-    char *command = mem_printf("rm -r %s", bed->folder);
+    char *command = mem_printf("rm -r %s", bed->directory);
     assert_int_equal(system(command), 0);
     free(command);
     buffer_free(&bed->sample);
@@ -102,10 +102,10 @@ static int run(const struct snapshot_restore_config *config, struct snapshot_res
 }
 
 /* Names in the folder besides the file. */
-static unsigned others(const char *folder)
+static unsigned others(const char *directory)
 {
     unsigned n = 0;
-    DIR *stream = opendir(folder);
+    DIR *stream = opendir(directory);
     assert_non_null(stream);
     for (struct dirent *entry; (entry = readdir(stream)) != NULL;) {
         n += entry->d_name[0] != '.' && strcmp(entry->d_name, "file.db") != 0;
@@ -167,7 +167,7 @@ static void test_a_directory_of_a_member_of_two(void **state)
     struct snapshot_restore_result dry, result;
     config.dry_run = true;
     assert_int_equal(run(&config, &dry), SNAPSHOT_DONE);
-    assert_int_equal(others(bed->folder), 0);
+    assert_int_equal(others(bed->directory), 0);
     config.dry_run = false;
     assert_int_equal(run(&config, &result), SNAPSHOT_DONE);
     check_directory(bed, &result);
@@ -175,7 +175,7 @@ static void test_a_directory_of_a_member_of_two(void **state)
     assert_int_equal(dry.revision, result.revision);
     assert_int_equal(dry.leases, result.leases);
     assert_true(result.hash_checked);
-    assert_int_equal(others(bed->folder), 1);
+    assert_int_equal(others(bed->directory), 1);
 
     assert_int_equal(run(&config, NULL), ERR_INVALID);
     assert_non_null(strstr(reason, "not empty or could not be read"));
@@ -211,7 +211,7 @@ static void test_into_an_empty_directory_with_a_log_elsewhere_and_bumped(void **
     assert_int_equal(run(&config, &result), SNAPSHOT_DONE);
     assert_int_equal(result.revision, before.status.revision + 1000);
     assert_int_equal(result.compact_revision, result.revision);
-    assert_int_equal(others(bed->folder), 2);
+    assert_int_equal(others(bed->directory), 2);
     assert_int_equal(others(bed->dir), 1);
     assert_int_equal(rename(bed->wal, moved), 0);
     check_directory(bed, &result);
@@ -265,7 +265,7 @@ static void test_the_log_may_be_told_to_stand_where_it_does_anyway(void **state)
             assert_int_equal(rename(log, usual), 0);
         }
         check_directory(bed, &result);
-        assert_int_equal(others(bed->folder), 1);
+        assert_int_equal(others(bed->directory), 1);
         remove_tree(bed->dir);
         free(usual);
         free(log);
@@ -278,7 +278,7 @@ static void test_a_backend_of_kedge_is_a_source_too(void **state)
     struct snapshot_restore_config config = settings(bed);
     struct snapshot_restore_result first, result;
     assert_int_equal(run(&config, &first), SNAPSHOT_DONE);
-    char *backend = mem_printf("%s/member/snap/db", bed->dir), *copy = mem_printf("%s/copy", bed->folder);
+    char *backend = mem_printf("%s/member/snap/db", bed->dir), *copy = mem_printf("%s/copy", bed->directory);
     assert_int_equal(rename(backend, copy), 0);
     remove_tree(bed->dir);
     config.file = copy;
@@ -288,7 +288,7 @@ static void test_a_backend_of_kedge_is_a_source_too(void **state)
     assert_int_equal(result.status.revision, first.status.revision);
     assert_int_equal(result.leases, first.leases);
     assert_int_equal(result.old_members, 2);
-    assert_int_equal(others(bed->folder), 2);
+    assert_int_equal(others(bed->directory), 2);
     check_directory(bed, &result);
     free(backend);
     free(copy);
@@ -401,12 +401,12 @@ static void test_a_refusal_after_taking_a_database_leaves_nothing(void **state)
     const struct bed *bed = *state;
     struct snapshot_restore_config config = settings(bed);
     make_temporary_database(bed);
-    const unsigned before = others(bed->folder); /* a lock file, where /dev/shm is not writable */
+    const unsigned before = others(bed->directory); /* a lock file, where /dev/shm is not writable */
     config.may_take_file = true;
     config.bump_revision = INT64_MAX;
     assert_int_equal(run(&config, NULL), ERR_INVALID);
     assert_int_equal(inode_of(bed->file), 0);
-    assert_int_equal(others(bed->folder), before);
+    assert_int_equal(others(bed->directory), before);
 }
 
 /* --- what is refused ---------------------------------------------------------------------------------------------- */
@@ -432,7 +432,7 @@ static void test_refusals_leave_nothing(void **state)
     config.file = "/nosuch/file";
     assert_int_equal(run(&config, NULL), ERR_ABSENT);
     assert_string_equal(reason, "open /nosuch/file: no such file or directory");
-    assert_int_equal(others(bed->folder), 0);
+    assert_int_equal(others(bed->directory), 0);
 
     config = settings(bed);
     write_file(bed->file, whole);
@@ -443,7 +443,7 @@ static void test_refusals_leave_nothing(void **state)
     assert_int_equal(access(precious, F_OK), 0);
     assert_int_equal(unlink(precious), 0);
 
-    config.wal_dir = bed->folder;
+    config.wal_dir = bed->directory;
     assert_int_equal(run(&config, NULL), ERR_INVALID);
     assert_non_null(strstr(reason, "exists"));
     config.wal_dir = NULL;
@@ -465,7 +465,7 @@ static void test_what_an_interrupted_restore_left_is_taken_away(void **state)
     assert_int_equal(run(&config, NULL), ERR_INVALID); /* nobody says that the log is ours */
     write_file(mark, bytes_str(bed->wal));
     assert_int_equal(run(&config, &result), SNAPSHOT_DONE);
-    assert_int_equal(others(bed->folder), 2);
+    assert_int_equal(others(bed->directory), 2);
     free(part);
     free(mark);
 }
@@ -562,7 +562,7 @@ static void test_damaged_snapshot_files_are_refused_with_a_reason(void **state)
         }
         write_file(bed->file, buffer_bytes(&d.bytes));
         int result = run(&config, NULL);
-        if (result != ERR_CORRUPT_DATA || others(bed->folder) != 0) {
+        if (result != ERR_CORRUPT_DATA || others(bed->directory) != 0) {
             fail_msg("%s at %zu (%u): %d, %s", d.kind, d.at, i, result, reason);
         }
     }
@@ -602,7 +602,7 @@ static void test_damaged_databases_are_refused_or_become_whole_directories(void 
                 check_directory(bed, &result);
                 remove_tree(bed->dir);
             }
-            assert_int_equal(others(bed->folder), 0);
+            assert_int_equal(others(bed->directory), 0);
         }
     }
     print_message("%u refused, %u taken, of these %u unaffected\n", refused, taken, unaffected);

@@ -171,16 +171,16 @@ static void test_pieces_are_read_anywhere(void **state)
     struct age_opener *opener;
     assert_int_equal(age_opener_open(&memory.source, &keys, &opener, reason), 0);
     struct snapshot_source *source = age_opener_source(opener);
-    uint8_t *piece = mem_alloc(2 * CHUNK);
+    uint8_t *chunk = mem_alloc(2 * CHUNK);
     assert_int_equal(source->size, content.len);
     for (int i = 0; i < 300; i++) {
         size_t at = random_below(&random, content.len), len = random_below(&random, 2 * CHUNK);
         int number;
         len = len < content.len - at ? len : content.len - at;
-        assert_int_equal(source->read(source, at, piece, len, &number), 0);
-        assert_memory_equal(piece, content.data + at, len);
+        assert_int_equal(source->read(source, at, chunk, len, &number), 0);
+        assert_memory_equal(chunk, content.data + at, len);
     }
-    free(piece);
+    free(chunk);
     age_opener_free(opener);
     buffer_free(&content);
     buffer_free(&sealed);

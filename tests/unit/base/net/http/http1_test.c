@@ -470,8 +470,8 @@ static void test_long_answer_outlives_the_end_of_input(void **state)
 static void test_slow_reader_is_told_and_costs_a_bound(void **state)
 {
     struct fixture *f = *state;
-    uint8_t piece[4096];
-    memset(piece, 'p', sizeof piece);
+    uint8_t part[4096];
+    memset(part, 'p', sizeof part);
     send_text(f, "GET /stream HTTP/1.1\r\nHost: h\r\n\r\n");
     for (int i = 0; i < 20 && f->kept == NULL; i++) {
         loop_step(&f->loop, 5);
@@ -480,8 +480,8 @@ static void test_slow_reader_is_told_and_costs_a_bound(void **state)
     for (int still = 0; still < 50; loop_step(&f->loop, 0)) {
         still = http1_writable(f->kept) ? 0 : still + 1;
         while (http1_writable(f->kept)) {
-            http1_stream_write(f->kept, bytes_of(piece, sizeof piece));
-            sent += sizeof piece;
+            http1_stream_write(f->kept, bytes_of(part, sizeof part));
+            sent += sizeof part;
         }
         assert_true(sent < 64u << 20);
     }

@@ -29,7 +29,7 @@ struct fixture {
     struct listener listener;
     struct tls *server, *client;
     struct end here, there;
-    char folder[64], files[12][128], rejected[400];
+    char directory[64], files[12][128], rejected[400];
     struct certificate authority;
 };
 
@@ -84,7 +84,7 @@ static const char *file(struct fixture *f, const char *name)
 {
     for (size_t i = 0; i < 12; i++) {
         if (f->files[i][0] == '\0') {
-            snprintf(f->files[i], sizeof f->files[i], "%s/%s", f->folder, name);
+            snprintf(f->files[i], sizeof f->files[i], "%s/%s", f->directory, name);
             return f->files[i];
         }
     }
@@ -95,9 +95,9 @@ static void make(struct fixture *f, const char *file_name, struct certificate_wi
 {
     wish.issuer = wish.issuer == NULL ? &f->authority : wish.issuer;
     struct certificate made = certificate_make(&wish);
-    certificate_save(&made, f->folder, file_name);
+    certificate_save(&made, f->directory, file_name);
     if (wish.serial == 66) {
-        certificate_revoke(&made, wish.issuer, f->folder, "revoked.crl");
+        certificate_revoke(&made, wish.issuer, f->directory, "revoked.crl");
     }
     certificate_free(&made);
 }
@@ -105,11 +105,11 @@ static void make(struct fixture *f, const char *file_name, struct certificate_wi
 static int setup(void **state)
 {
     struct fixture *f = calloc(1, sizeof *f);
-    snprintf(f->folder, sizeof f->folder, "/tmp/tls_test.XXXXXX");
-    assert_non_null(mkdtemp(f->folder));
+    snprintf(f->directory, sizeof f->directory, "/tmp/tls_test.XXXXXX");
+    assert_non_null(mkdtemp(f->directory));
     assert_int_equal(loop_init(&f->loop), 0);
     f->authority = certificate_make(&(struct certificate_wish){.name = "authority", .authority = true});
-    certificate_save(&f->authority, f->folder, "ca");
+    certificate_save(&f->authority, f->directory, "ca");
     make(f, "server", (struct certificate_wish){.name = "server", .names = "DNS:localhost,IP:127.0.0.1"});
     make(f, "client", (struct certificate_wish){.name = "alice", .use = "clientAuth", .serial = 5});
     *state = f;
@@ -152,7 +152,7 @@ static int teardown(void **state)
     tls_free(f->client);
     loop_close(&f->loop);
     certificate_free(&f->authority);
-    snprintf(command, sizeof command, "rm -r %s", f->folder);
+    snprintf(command, sizeof command, "rm -r %s", f->directory);
     assert_int_equal(system(command), 0);
     free(f);
     return 0;
@@ -299,7 +299,7 @@ static void test_all_kinds_of_keys_and_ciphers_are_spoken(void **state)
         struct certificate authority =
             certificate_make(&(struct certificate_wish){.name = "x", .key = all[i].key, .authority = true});
         struct certificate_wish wish = {.name = "y", .names = "DNS:localhost", .key = all[i].key, .issuer = &authority};
-        certificate_save(&authority, f->folder, "ca");
+        certificate_save(&authority, f->directory, "ca");
         make(f, "server", wish);
         make(f, "client", wish);
         server.min_version = server.max_version = all[i].version;
@@ -394,7 +394,7 @@ static void test_a_client_that_was_good_is_refused_when_it_no_longer_is(void **s
     struct tls_options server = server_options(f), client = client_options(f, "client"),
                        brief = client_options(f, "brief");
     make(f, "brief", (struct certificate_wish){.name = "x", .from_s = -10, .to_s = 2});
-    certificate_save(&f->authority, f->folder, "old");
+    certificate_save(&f->authority, f->directory, "old");
     client.ca_file = file(f, "old.crt");
     serve(f, &server);
     for (int i = 0; i < 4; i++) {
@@ -410,9 +410,9 @@ static void test_a_client_that_was_good_is_refused_when_it_no_longer_is(void **s
     assert_memory_equal(f->rejected, UNVERIFIED "certificate has expired",
                         strlen(UNVERIFIED "certificate has expired"));
     hang_up(f);
-    certificate_save(&other, f->folder, "trusted");
+    certificate_save(&other, f->directory, "trusted");
     char trusted[128];
-    snprintf(trusted, sizeof trusted, "%s/trusted.crt", f->folder);
+    snprintf(trusted, sizeof trusted, "%s/trusted.crt", f->directory);
     assert_int_equal(rename(trusted, server.ca_file), 0);
     certificate_free(&other);
     usleep(1100000);
@@ -491,10 +491,10 @@ static void test_files_that_change_are_used_and_broken_ones_are_not(void **state
     send_bytes(f, 10);
     assert_true(through(f, 10));
     hang_up(f);
-    certificate_save(&f->authority, f->folder, "other");
+    certificate_save(&f->authority, f->directory, "other");
     char from[128], to[128];
-    snprintf(from, sizeof from, "%s/other.key", f->folder);
-    snprintf(to, sizeof to, "%s/server.key", f->folder);
+    snprintf(from, sizeof from, "%s/other.key", f->directory);
+    snprintf(to, sizeof to, "%s/server.key", f->directory);
     assert_int_equal(rename(from, to), 0); /* a key that fits to no certificate */
     usleep(1100000);
     call(f, &client, "renewed.test");
@@ -510,9 +510,9 @@ static void overwrite_pair(struct fixture *f, const char *names)
     for (size_t i = 0; i < 2; i++) {
         char path[128], text[4096];
         memset(text, '\n', sizeof text);
-        snprintf(path, sizeof path, "%s/next.%s", f->folder, endings[i]);
+        snprintf(path, sizeof path, "%s/next.%s", f->directory, endings[i]);
         int from = open(path, O_RDONLY);
-        snprintf(path, sizeof path, "%s/server.%s", f->folder, endings[i]);
+        snprintf(path, sizeof path, "%s/server.%s", f->directory, endings[i]);
         int to = open(path, O_WRONLY);
         assert_true(read(from, text, sizeof text) > 0);
         assert_int_equal(write(to, text, sizeof text), sizeof text);

@@ -14,7 +14,7 @@
 #define FLIGHTS 4
 
 static struct certificate authority, leaf;
-static char folder[] = "/tmp/kedge-roots.XXXXXX", bundle[64], hashed[64];
+static char directory[] = "/tmp/kedge-roots.XXXXXX", bundle[64], hashed[64];
 
 /* Returns "ok", or why kedge rejects an OpenSSL peer that presents the leaf. kedge trusts the system's CAs. */
 static const char *verdict(bool server)
@@ -116,9 +116,9 @@ static int set_up(void **state)
     (void)state;
     authority = certificate_make(&(struct certificate_wish){.name = "ca", .authority = true});
     leaf = certificate_make(&(struct certificate_wish){.name = "leaf", .issuer = &authority, .names = "DNS:localhost"});
-    snprintf(bundle, sizeof bundle, "%s/bundle.pem", folder);
-    snprintf(hashed, sizeof hashed, "%s/%08lx.0", folder, X509_subject_name_hash(authority.x509));
-    return setenv("SSL_CERT_FILE", bundle, 1) | setenv("SSL_CERT_DIR", folder, 1);
+    snprintf(bundle, sizeof bundle, "%s/bundle.pem", directory);
+    snprintf(hashed, sizeof hashed, "%s/%08lx.0", directory, X509_subject_name_hash(authority.x509));
+    return setenv("SSL_CERT_FILE", bundle, 1) | setenv("SSL_CERT_DIR", directory, 1);
 }
 
 static int tear_down(void **state)
@@ -138,10 +138,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_system_root_is_trusted_only_for_its_purposes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_leaf_with_a_short_rsa_key_is_rejected, set_up, tear_down),
     };
-    if (mkdtemp(folder) == NULL) {
+    if (mkdtemp(directory) == NULL) {
         return 1;
     }
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    rmdir(folder);
+    rmdir(directory);
     return failed;
 }

@@ -15,14 +15,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FOLDER "tests/data/etcd/outputs/"
+#define DIRECTORY "tests/data/etcd/outputs/"
 
 static struct arena arena;
 
 static char *read_file(const char *name)
 {
     char path[256];
-    snprintf(path, sizeof path, FOLDER "%s", name);
+    snprintf(path, sizeof path, DIRECTORY "%s", name);
     FILE *file = fopen(path, "r");
     if (file == NULL) {
         return NULL;

@@ -18,15 +18,15 @@
 #include <unistd.h>
 
 static struct arena arena;
-static char folder[64], path[80], part[96];
+static char directory[64], path[80], part[96];
 
 static int setup(void **state)
 {
     (void)state;
-    snprintf(folder, sizeof folder, "/tmp/kedge-save.XXXXXX");
-    assert_non_null(mkdtemp(folder));
-    snprintf(path, sizeof path, "%s/file", folder);
-    snprintf(part, sizeof part, "%s/file.part", folder);
+    snprintf(directory, sizeof directory, "/tmp/kedge-save.XXXXXX");
+    assert_non_null(mkdtemp(directory));
+    snprintf(path, sizeof path, "%s/file", directory);
+    snprintf(part, sizeof part, "%s/file.part", directory);
     return 0;
 }
 
@@ -36,7 +36,7 @@ static int teardown(void **state)
     unlink(path);
     unlink(part);
     rmdir(part);
-    assert_int_equal(rmdir(folder), 0); /* nothing else was left in it */
+    assert_int_equal(rmdir(directory), 0); /* nothing else was left in it */
     arena_free(&arena);
     return 0;
 }
@@ -140,7 +140,7 @@ static void test_only_a_plain_file_is_replaced(void **state)
 {
     struct save_file f;
     (void)state;
-    assert_non_null(strstr(save_file_open(&f, &arena, folder), "is not a regular file"));
+    assert_non_null(strstr(save_file_open(&f, &arena, directory), "is not a regular file"));
     assert_non_null(strstr(save_file_open(&f, &arena, "/dev/null/file"), "not a directory"));
     assert_int_equal(mkdir(part, 0700), 0);
     assert_non_null(strstr(save_file_open(&f, &arena, path), "is a directory"));
@@ -167,8 +167,8 @@ static void test_a_link_stays_and_its_file_is_replaced(void **state)
 {
     char first[96], second[96];
     (void)state;
-    snprintf(first, sizeof first, "%s/first", folder);
-    snprintf(second, sizeof second, "%s/second", folder);
+    snprintf(first, sizeof first, "%s/first", directory);
+    snprintf(second, sizeof second, "%s/second", directory);
     put_link(first, "second"); /* beside it */
     put_link(second, path);
     for (int there = 0; there < 2; there++) {
@@ -198,7 +198,7 @@ static void test_an_open_descriptor_has_many_names(void **state)
     int fd = open(path, O_WRONLY | O_CREAT | O_APPEND, 0600);
     assert_int_equal(write(fd, "before ", 7), 7);
     static const char *const names[] = {"/dev/fd/%d", "/proc/self/fd/%d"};
-    snprintf(link, sizeof link, "%s/link", folder);
+    snprintf(link, sizeof link, "%s/link", directory);
     for (size_t i = 0; i < 4; i++) {
         struct save_file f;
         snprintf(name, sizeof name, names[i / 2], fd);
@@ -346,7 +346,7 @@ static void test_direct_and_cached_writes_join_at_any_offset(void **state)
 
 static void test_an_error_in_the_last_direct_write_is_reported(void **state)
 {
-    static uint8_t piece[2 << 20];
+    static uint8_t chunk[2 << 20];
     struct rlimit before;
     struct save_file f;
     (void)state;
@@ -354,7 +354,7 @@ static void test_an_error_in_the_last_direct_write_is_reported(void **state)
     assert_null(save_file_open(&f, &arena, path));
     save_file_direct_begin(&f);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){.rlim_cur = 10000, .rlim_max = before.rlim_max}), 0);
-    const char *error = save_file_write(&f, bytes_of(piece, sizeof piece));
+    const char *error = save_file_write(&f, bytes_of(chunk, sizeof chunk));
     error = error != NULL ? error : save_file_direct_end(&f);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
     assert_non_null(error);

@@ -142,7 +142,7 @@ static void test_a_read_only_open_writes_nothing_beside_the_file(void **state)
     snprintf(lock, sizeof lock, "%s-lock", f->path);
     unlink(lock);
     assert_int_equal(chmod(f->path, 0444), 0);
-    assert_int_equal(chmod(f->folder, 0555), 0);
+    assert_int_equal(chmod(f->directory, 0555), 0);
     pid_t child = fork();
     if (child == 0) {
         int failed = geteuid() == 0 ? setuid(65534) : 0;
@@ -150,7 +150,7 @@ static void test_a_read_only_open_writes_nothing_beside_the_file(void **state)
         _exit(failed != 0 || count_rows(b) != 10);
     }
     assert_int_equal(waitpid(child, &status, 0), child);
-    assert_int_equal(chmod(f->folder, 0755), 0);
+    assert_int_equal(chmod(f->directory, 0755), 0);
     assert_int_equal(status, 0);
     assert_int_equal(access(lock, F_OK), -1);
 }
@@ -201,7 +201,7 @@ static void test_no_writable_map_is_on_the_disk_of_the_database(void **state)
     FILE *maps = fopen("/proc/self/maps", "r");
     assert_non_null(maps);
     for (char line[512]; fgets(line, sizeof line, maps) != NULL;) {
-        if (strstr(line, " rw-s ") != NULL && strstr(line, f->folder) != NULL) {
+        if (strstr(line, " rw-s ") != NULL && strstr(line, f->directory) != NULL) {
             fail_msg("mapped for writing: %s", line);
         }
     }
@@ -307,10 +307,10 @@ static void test_a_full_file_system_refuses_commits_and_they_go_on_when_there_is
 {
     struct lmdb_fixture *f = *state;
     char ballast[80];
-    if (mount("none", f->folder, "tmpfs", 0, "size=3m") != 0) {
+    if (mount("none", f->directory, "tmpfs", 0, "size=3m") != 0) {
         skip(); /* needs the right to mount */
     }
-    snprintf(ballast, sizeof ballast, "%s/ballast", f->folder);
+    snprintf(ballast, sizeof ballast, "%s/ballast", f->directory);
     int fd = open(ballast, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     assert_int_equal(fallocate(fd, 0, 0, 1 << 20), 0);
     close(fd);
@@ -325,7 +325,7 @@ static void test_a_full_file_system_refuses_commits_and_they_go_on_when_there_is
     b = lmdb_fixture_open(f, 64 << 20);
     assert_int_equal(count_rows(b), rows + 100);
     backend_close(b);
-    assert_int_equal(umount(f->folder), 0);
+    assert_int_equal(umount(f->directory), 0);
 }
 
 /* --- the map ------------------------------------------------------------------------------------------------------ */
@@ -552,7 +552,7 @@ static void test_a_copy_that_finds_no_room_leaves_nothing(void **state)
     struct rlimit before, limit;
     char path[160];
     assert_int_equal(lmdb_fixture_put(b, 0, 3000, 280), 0);
-    snprintf(path, sizeof path, "%s/copy", f->folder);
+    snprintf(path, sizeof path, "%s/copy", f->directory);
     signal(SIGXFSZ, SIG_IGN);
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
     limit = (struct rlimit){.rlim_cur = 100000, .rlim_max = before.rlim_max};
@@ -561,7 +561,7 @@ static void test_a_copy_that_finds_no_room_leaves_nothing(void **state)
     setrlimit(RLIMIT_FSIZE, &before); /* or cmocka could not write either */
     assert_int_not_equal(error, 0);
     assert_int_not_equal(access(path, F_OK), 0);
-    snprintf(path, sizeof path, "%s/nowhere/copy", f->folder);
+    snprintf(path, sizeof path, "%s/nowhere/copy", f->directory);
     assert_int_equal(backend_lmdb_copy(b, path, NULL), ERR_IO);
     assert_int_equal(lmdb_fixture_put(b, 9000, 1, 280), 0); /* the store itself is well */
     assert_int_equal(count_rows(b), 3001);

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-static char folder[64], path[80];
+static char directory[64], path[80];
 static struct buffer sound; /* the file */
 
 struct rows {
@@ -81,9 +81,9 @@ static void free_rows(struct rows *rows)
 static int setup(void **state)
 {
     (void)state;
-    snprintf(folder, sizeof folder, "/tmp/kedge-later-XXXXXX");
-    assert_non_null(mkdtemp(folder));
-    snprintf(path, sizeof path, "%s/db", folder);
+    snprintf(directory, sizeof directory, "/tmp/kedge-later-XXXXXX");
+    assert_non_null(mkdtemp(directory));
+    snprintf(path, sizeof path, "%s/db", directory);
     lmdb_sample_create(path);
     read_file(&sound);
     const struct backend_lmdb_config config = {.path = path, .map_bytes = 16 << 20};
@@ -99,7 +99,7 @@ static int teardown(void **state)
 {
     (void)state;
     char command[128];
-    snprintf(command, sizeof command, "rm -rf '%s'", folder);
+    snprintf(command, sizeof command, "rm -rf '%s'", directory);
     buffer_free(&all.keys);
     buffer_free(&all.values);
     buffer_free(&sound);

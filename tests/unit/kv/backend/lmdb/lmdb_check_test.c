@@ -20,7 +20,7 @@
 enum { PAGE = 4096, META = 152, HEAD = 16 };
 
 struct fixture {
-    char folder[64];
+    char directory[64];
     char path[80];
     struct buffer contents; /* of the whole file */
     uint64_t sum;           /* of its rows */
@@ -30,9 +30,9 @@ static int setup(void **state)
 {
     struct fixture *f = mem_zalloc(sizeof *f);
     struct lmdb_check check;
-    snprintf(f->folder, sizeof f->folder, "/tmp/kedge-check-XXXXXX");
-    assert_non_null(mkdtemp(f->folder));
-    snprintf(f->path, sizeof f->path, "%s/db", f->folder);
+    snprintf(f->directory, sizeof f->directory, "/tmp/kedge-check-XXXXXX");
+    assert_non_null(mkdtemp(f->directory));
+    snprintf(f->path, sizeof f->path, "%s/db", f->directory);
     lmdb_sample_create(f->path);
     f->contents = test_file_read(f->path);
     if (lmdb_sample_walk(buffer_bytes(&f->contents), &f->sum, &check) != 0) {
@@ -46,7 +46,7 @@ static int teardown(void **state)
 {
     struct fixture *f = *state;
     char command[128];
-    snprintf(command, sizeof command, "rm -rf '%s'", f->folder);
+    snprintf(command, sizeof command, "rm -rf '%s'", f->directory);
     assert_int_equal(system(command), 0);
     buffer_free(&f->contents);
     free(f);

@@ -144,7 +144,7 @@ static void test_the_first_commit_of_all_may_fail_so(void **state)
 {
     struct lmdb_fixture *f = *state;
     char path[100];
-    snprintf(path, sizeof path, "%s/new", f->folder);
+    snprintf(path, sizeof path, "%s/new", f->directory);
     struct backend *b = lmdb_fixture_open_at(path, MAP_BYTES);
     next_meta = FAILS_AND_WRITES;
     assert_int_equal(put(b, 1), ERR_IO);
