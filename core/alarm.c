@@ -51,16 +51,16 @@ static bool own_alarm(const struct core *core)
 
 void alarm_started(struct core *core)
 {
-    if (!core->alarm.judged && own_alarm(core)) {
+    if (!core->alarm.caught_up && own_alarm(core)) {
         core->alarm.ours = core->alarm.over_quota = true;
     }
-    core->alarm.judged = true;
+    core->alarm.caught_up = true;
 }
 
 /* A proposal from before the restart can still commit after alarm_started. No other member would clear its alarm. */
 void alarm_changed(struct core *core, uint64_t request_id)
 {
-    if (core->alarm.judged && propose_is_from_earlier_run(core, request_id) && own_alarm(core)) {
+    if (core->alarm.caught_up && propose_is_from_earlier_run(core, request_id) && own_alarm(core)) {
         core->alarm.ours = core->alarm.over_quota = true;
     }
 }
@@ -245,7 +245,7 @@ static void check_quota(struct core *core)
         return;
     }
     /* Another member raised its alarm first, but this member is over the quota too. */
-    if (core->alarm.judged && !core->alarm.over_quota && stats.size_bytes >= stats.quota_bytes) {
+    if (core->alarm.caught_up && !core->alarm.over_quota && stats.size_bytes >= stats.quota_bytes) {
         over_quota(core);
     }
 }

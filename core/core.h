@@ -215,7 +215,7 @@ struct core_range {
     struct core *core;
     struct list node;
     uint8_t state;
-    bool judged; /* only for a planted bug: the permissions are checked already */
+    bool authorized; /* only for a planted bug: the permissions are checked already */
 };
 
 /* The request must have passed kv_check_range, and must live until kv_range_end. */

@@ -359,7 +359,7 @@ void alarm_propose(struct core *core, struct core_own *own, Etcdserverpb__AlarmR
  * because they say nothing about the current size. `refused`: a client of this member gets the error. */
 static inline void alarm_over_quota(struct core *core, bool refused)
 {
-    if (core->alarm.judged) {
+    if (core->alarm.caught_up) {
         core->alarm.met_quota = true;
         core->alarm.refused_write |= refused;
         space_look_soon(core);

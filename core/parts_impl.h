@@ -349,7 +349,7 @@ struct core_serving {
 
 /* alarm.c: this member's NOSPACE alarm */
 struct alarm {
-    bool judged;                /* the entries from before this start are applied (alarm_started) */
+    bool caught_up;             /* the entries from before this start are applied (alarm_started) */
     bool ours;                  /* this member raised the alarm, so it also clears it */
     bool over_quota;            /* the cause is the quota */
     bool refused_write;         /* met_quota, and a client was refused */

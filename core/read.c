@@ -267,7 +267,7 @@ int core_range(struct core *core, struct core_range *range, const Etcdserverpb__
 {
     range->core = core;
     range->request = request;
-    range->judged = CANARY(REVOKED_YET_ALLOWED) && permit_range(core, range) == 0;
+    range->authorized = CANARY(REVOKED_YET_ALLOWED) && permit_range(core, range) == 0;
     range->barrier = (struct core_request){.done = range_ready, .owner = range};
     if (!request->serializable) {
         range->state = READ_BARRIER;
@@ -322,7 +322,7 @@ static void finish_range(struct core_range *range, int error)
 
 static int start_range(struct core *core, struct core_range *range)
 {
-    int error = range->judged ? 0 : permit_range(core, range);
+    int error = range->authorized ? 0 : permit_range(core, range);
     return error != 0 ? error : kv_range_start(core->kv, range->request, &range->range);
 }
 

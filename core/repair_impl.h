@@ -136,7 +136,7 @@ enum repair_relation {
 };
 enum repair_relation repair_relation(const struct core *core, const struct peer_hash *peer);
 const char *repair_relation_name(enum repair_relation relation); /* what differs: "keys", "membership", … */
-struct repair_tally {
+struct repair_evidence {
     size_t same, different;           /* numbers of other members */
     size_t same_voters;               /* not counting this member */
     bool complete;                    /* every other voter could be compared */
@@ -147,12 +147,12 @@ struct repair_tally {
     size_t majority_count;
     bool refuted; /* that quorum is enough evidence to replace this member's data */
 };
-struct repair_tally repair_tally(const struct core *core);
+struct repair_evidence repair_evidence(const struct core *core);
 int64_t repair_common_revision(const struct core *core); /* the revision to hash at; 0 = the current one */
 
 /* repair_doubt.c */
 void repair_doubt_init(struct core *core);
-void repair_doubt_record(struct core *core, const struct repair_tally *tally);
+void repair_doubt_record(struct core *core, const struct repair_evidence *evidence);
 void repair_doubt_slice(struct core *core);
 bool repair_doubt_unexplained(const struct core *core); /* a running member differs, and no majority backs this one */
 const char *repair_doubt_obstacle(struct core *core);   /* NULL, or why this backend must not be copied yet */

@@ -364,7 +364,7 @@ struct kv_txn_read {
     struct kv_deferred deferred;
     /* private */
     struct kv_pin pin;
-    void *judge;
+    void *authorization;
     bool allowed;
     void *work;
 };

@@ -29,7 +29,7 @@ static bool is_a_name(const char *text, const char *right)
 }
 
 /* Cleans `text` in place. The log shows `what` and `name` instead of the value, which may be a password. */
-static void mend(char *text, const char *ends, bool quotes, const char *what, const char *name)
+static void sanitize(char *text, const char *ends, bool quotes, const char *what, const char *name)
 {
     size_t len = without_end(text, ends), from = 0;
     if (quotes && stands_in_quotes(text, len)) {
@@ -68,7 +68,7 @@ void env_sanitize_environment(char **env)
                          log_str("environment-variable", name));
                 *env = entry;
             }
-            mend(value + 1, server ? " \t\r" : "\r", server, "environment-variable", name);
+            sanitize(value + 1, server ? " \t\r" : "\r", server, "environment-variable", name);
             free(name);
             break;
         }
@@ -80,7 +80,7 @@ void env_sanitize_arguments(int argc, char **argv)
     for (int i = 1; i < argc; i++) {
         char *value = *argv[i] == '-' ? strchr(argv[i], '=') : NULL;
         char *name = mem_printf("%d", i);
-        mend(value == NULL ? argv[i] : value + 1, "\r", false, "argument", name);
+        sanitize(value == NULL ? argv[i] : value + 1, "\r", false, "argument", name);
         free(name);
     }
 }

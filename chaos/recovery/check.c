@@ -96,7 +96,7 @@ void check_written(struct world *w, const struct object *o)
     point_file_written(n, o);
     if (state_of(o) == NULL) {
         world_fail(w, "%s names a revision that its cluster never had", o->key);
-    } else if (is_manifest(o) && w->bucket.lane == BACKUP_LANE_WRITE && revision_of(o) < n->ordered_revision) {
+    } else if (is_manifest(o) && w->bucket.queue == BACKUP_QUEUE_WRITE && revision_of(o) < n->ordered_revision) {
         world_fail(w, "%s lacks revision %" PRId64 ", which was acknowledged before the backup was ordered", o->key,
                    n->ordered_revision);
     }

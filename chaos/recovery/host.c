@@ -6,21 +6,21 @@ static struct node *of_host(struct backup_host *host)
     return container_of(host, struct node, host);
 }
 
-static void delay(struct world *w, struct lane *lane)
+static void delay(struct world *w, struct job_queue *queue)
 {
     bool slow = world_one_in(w, 40);
-    lane->due_ms = w->now_ms + world_between(w, 0, slow ? 3000 : 60);
-    lane->slow_until_ms = slow ? lane->due_ms + TICK_MS : 0;
+    queue->due_ms = w->now_ms + world_between(w, 0, slow ? 3000 : 60);
+    queue->slow_until_ms = slow ? queue->due_ms + TICK_MS : 0;
 }
 
-static void post(struct backup_host *host, enum backup_lane number, struct backup_job *job)
+static void post(struct backup_host *host, enum backup_queue number, struct backup_job *job)
 {
     struct node *n = of_host(host);
-    struct lane *lane = &n->lanes[number];
-    if (list_empty(&lane->jobs)) {
-        delay(n->world, lane);
+    struct job_queue *queue = &n->queues[number];
+    if (list_empty(&queue->jobs)) {
+        delay(n->world, queue);
     }
-    list_push_back(&lane->jobs, &job->node);
+    list_push_back(&queue->jobs, &job->node);
     /* A backup posts its first job when it is ordered. */
     if (!n->backing_up && n->agent != NULL && backup_agent_running_since_s(n->agent) != 0) {
         n->backing_up = true;
@@ -54,10 +54,10 @@ void host_start(struct node *n)
     config.wal = n->machine.log.wal;
     config.name = "member";
     config.destination = "the bucket";
-    for (size_t i = 0; i < BACKUP_LANES; i++) {
+    for (size_t i = 0; i < BACKUP_QUEUES; i++) {
         config.targets[i] = n->targets[i] = bucket_target(node_prefix(n));
-        n->lanes[i].ran = false;
-        list_init(&n->lanes[i].jobs);
+        n->queues[i].ran = false;
+        list_init(&n->queues[i].jobs);
     }
     n->backup_asked = n->verifying = n->backing_up = false;
     n->agent = backup_agent_new(&config);
@@ -68,23 +68,23 @@ void host_free(struct node *n)
 {
     n->world->bucket.caller = n;
     backup_agent_free(n->agent);
-    for (size_t i = 0; i < BACKUP_LANES; i++) {
+    for (size_t i = 0; i < BACKUP_QUEUES; i++) {
         n->targets[i]->ops->free(n->targets[i]);
     }
     n->world->bucket.caller = NULL;
     n->agent = NULL;
 }
 
-static void step_lane(struct node *n, enum backup_lane number)
+static void step_queue(struct node *n, enum backup_queue number)
 {
     struct world *w = n->world;
-    struct lane *lane = &n->lanes[number];
-    struct backup_job *job = list_first(&lane->jobs, struct backup_job, node);
-    delay(w, lane);
-    lane->ran = !lane->ran;
-    if (lane->ran) {
+    struct job_queue *queue = &n->queues[number];
+    struct backup_job *job = list_first(&queue->jobs, struct backup_job, node);
+    delay(w, queue);
+    queue->ran = !queue->ran;
+    if (queue->ran) {
         w->bucket.caller = n;
-        w->bucket.lane = number;
+        w->bucket.queue = number;
         backup_job_run(job);
         w->bucket.caller = NULL;
     } else {
@@ -98,17 +98,17 @@ void host_flush(struct node *n)
 {
     backup_agent_stop(n->agent);
     while (!n->doomed && !backup_agent_flush(n->agent)) {
-        if (!list_empty(&n->lanes[BACKUP_LANE_ARCHIVE].jobs)) {
-            step_lane(n, BACKUP_LANE_ARCHIVE);
+        if (!list_empty(&n->queues[BACKUP_QUEUE_ARCHIVE].jobs)) {
+            step_queue(n, BACKUP_QUEUE_ARCHIVE);
         }
     }
 }
 
 void host_tick(struct node *n)
 {
-    for (enum backup_lane i = 0; i < BACKUP_LANES && !n->doomed; i++) {
-        if (!list_empty(&n->lanes[i].jobs) && n->lanes[i].due_ms <= n->world->now_ms) {
-            step_lane(n, i);
+    for (enum backup_queue i = 0; i < BACKUP_QUEUES && !n->doomed; i++) {
+        if (!list_empty(&n->queues[i].jobs) && n->queues[i].due_ms <= n->world->now_ms) {
+            step_queue(n, i);
         }
     }
     n->backing_up = n->backing_up && backup_agent_running_since_s(n->agent) != 0;

@@ -88,7 +88,7 @@ void point_check_age(struct node *n)
     notice_applied(n);
     const struct state *waiting = can_archive(n) ? oldest_waiting(n) : NULL;
     if (waiting == NULL || w->now_ms < n->machine.started_ms + STARTUP_MS ||
-        w->now_ms < n->lanes[BACKUP_LANE_ARCHIVE].slow_until_ms) {
+        w->now_ms < n->queues[BACKUP_QUEUE_ARCHIVE].slow_until_ms) {
         n->able_since_ms = w->now_ms;
         return;
     }

@@ -12,7 +12,7 @@
 #define SAVED_KEY "saves/latest.db"
 enum { TICK_MS = 20, NODES = 3, CLUSTERS = 2, KEY_BYTES = 256, APPLY_TIMES = 256 };
 
-struct lane {
+struct job_queue {
     struct list jobs;
     uint64_t due_ms, slow_until_ms;
     bool ran; /* the first job has run, and its result is on the way back */
@@ -27,8 +27,8 @@ struct node {
 
     struct backup_agent *agent;
     struct backup_host host;
-    struct backup_target *targets[BACKUP_LANES];
-    struct lane lanes[BACKUP_LANES];
+    struct backup_target *targets[BACKUP_QUEUES];
+    struct job_queue queues[BACKUP_QUEUES];
     uint64_t agent_due_ms;
     struct backup_now backup;
     struct backup_verification verification;
@@ -72,7 +72,7 @@ struct bucket_server {
 
     /* who is asking */
     struct node *caller; /* NULL = a tool */
-    enum backup_lane lane;
+    enum backup_queue queue;
     struct incarnation *saver;
 
     unsigned failure_percent;

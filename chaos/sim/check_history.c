@@ -65,7 +65,7 @@ static struct sim_op *find(struct sim_check *c, uint64_t id)
 }
 
 /* Answer and entry are both there. */
-static void judge(struct sim *s, struct sim_op *op)
+static void check_operation(struct sim *s, struct sim_op *op)
 {
     struct sim_check *c = &s->check;
     const struct model_outcome *reported = &op->reported, *is = &op->is;
@@ -98,7 +98,7 @@ void sim_check_acknowledged(struct sim *s, uint64_t id, const struct model_outco
     c->last_acknowledged = (size_t)(op - c->ops);
     s->result->acknowledged++;
     if (op->index != 0) {
-        judge(s, op);
+        check_operation(s, op);
     }
 }
 
@@ -134,7 +134,7 @@ bool sim_check_logged(struct sim *s, Etcdserverpb__InternalRaftRequest *request,
     op->index = index;
     op->is = *is;
     if (op->acknowledged) {
-        judge(s, op);
+        check_operation(s, op);
     }
     return true;
 }

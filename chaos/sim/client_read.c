@@ -19,7 +19,7 @@ static void ask(struct sim_client *c, bool serializable)
 }
 
 /* error: what came of it. */
-static void judge_permission(struct sim_client *c, int lo, int hi, int error)
+static void check_permission(struct sim_client *c, int lo, int hi, int error)
 {
     if (c->sim->users && (error == 0 || error == ERR_PERMISSION_DENIED)) {
         const struct sim_asked asked = {.user = c->user, .lo = lo, .hi = hi, .from = c->from};
@@ -30,7 +30,7 @@ static void judge_permission(struct sim_client *c, int lo, int hi, int error)
 
 /* --- ranges ------------------------------------------------------------------------------------------------------- */
 
-static void judge_rows(struct sim_client *c)
+static void check_rows(struct sim_client *c)
 {
     struct sim_read read = {.revision = c->range.range.revision, .lo = c->lo, .hi = c->hi, .digest = 1};
     struct bytes in = buffer_bytes(&c->rows);
@@ -74,7 +74,7 @@ void sim_client_finish_read(struct sim_client *c)
     if (result != KV_DONE) {
         sim_fail(c->sim, "a range cannot be read: %s", error_name(result));
     }
-    judge_rows(c);
+    check_rows(c);
     kv_range_end(&c->range.range);
     c->open = false;
     sim_client_rest(c);
@@ -86,7 +86,7 @@ static void ranged(struct core_range *range, int error)
     struct sim_client *c = range->owner;
     c->ranging = false;
     c->at->kv = core_kv(c->at->core);
-    judge_permission(c, c->lo, c->hi, error);
+    check_permission(c, c->lo, c->hi, error);
     if (error != 0) {
         sim_client_rest(c);
         return;
@@ -122,7 +122,7 @@ static void txn_answered(struct core_txn_read *txn, int error, Etcdserverpb__Txn
     c->asking = false;
     c->at->kv = core_kv(c->at->core);
     sim_check_applied(c->at); /* in the midst of a turn: what it saw may have been applied just now */
-    judge_permission(c, 0, MODEL_KEYS, error);
+    check_permission(c, 0, MODEL_KEYS, error);
     for (size_t i = 0; error == 0 && i < response->n_responses; i++) {
         const Etcdserverpb__RangeResponse *range = response->responses[i]->response_range;
         const struct sim_read read = {.revision = response->header->revision,

@@ -56,7 +56,7 @@ static bool visit(void *rows, struct bytes key, struct bytes value)
     return true;
 }
 
-void sim_index_judge(struct sim_member *m)
+void sim_index_check(struct sim_member *m)
 {
     struct kv_config config = sim_kv_config(m);
     struct kv *plain;

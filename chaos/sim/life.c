@@ -118,7 +118,7 @@ int sim_life_open_backend(struct sim_member *m, uint64_t id)
     settings.rows = sim_index_rows(m);
     int error = kv_open(&settings, m->backend, &m->kv, &reason);
     if (error == 0) {
-        sim_index_judge(m);
+        sim_index_check(m);
     }
     return went_well(m, error, "the store cannot be used", reason) ? 0 : ERR_IO;
 }

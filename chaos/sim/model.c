@@ -232,7 +232,7 @@ void model_apply(struct model *m, const Etcdserverpb__InternalRaftRequest *reque
     } else if (m->alarm_count > 0 && grows(request)) {
         outcome->error = ERR_NO_SPACE;
     } else if (model_auth_apply(&m->auth, request, &outcome->error) ||
-               (outcome->error = model_auth_judge(m, request)) != 0) {
+               (outcome->error = model_auth_check(m, request)) != 0) {
         /* no key changes */
     } else if (request->alarm != NULL) {
         set_alarm(m, request->alarm);

@@ -107,7 +107,7 @@ static int permit_lease(const struct asking *a, int64_t id)
     return 0;
 }
 
-static int judge_put(const struct asking *a, const Etcdserverpb__PutRequest *put)
+static int authorize_put(const struct asking *a, const Etcdserverpb__PutRequest *put)
 {
     int error = permit(a, MODEL_WRITE, put->key, (ProtobufCBinaryData){0});
     return error != 0 ? error : permit_lease(a, put->lease);
@@ -115,11 +115,11 @@ static int judge_put(const struct asking *a, const Etcdserverpb__PutRequest *put
 
 static int authorize_txn(const struct asking *a, const Etcdserverpb__TxnRequest *txn);
 
-static int judge_operation(const struct asking *a, const Etcdserverpb__RequestOp *op)
+static int authorize_operation(const struct asking *a, const Etcdserverpb__RequestOp *op)
 {
     switch (op->request_case) {
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
-        return judge_put(a, op->request_put);
+        return authorize_put(a, op->request_put);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         return permit(a, MODEL_WRITE, op->request_delete_range->key, op->request_delete_range->range_end);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
@@ -138,22 +138,22 @@ static int authorize_txn(const struct asking *a, const Etcdserverpb__TxnRequest 
         error = permit(a, MODEL_READ, txn->compare[i]->key, txn->compare[i]->range_end);
     }
     for (size_t i = 0; error == 0 && i < txn->n_success; i++) {
-        error = judge_operation(a, txn->success[i]);
+        error = authorize_operation(a, txn->success[i]);
     }
     for (size_t i = 0; error == 0 && i < txn->n_failure; i++) {
-        error = judge_operation(a, txn->failure[i]);
+        error = authorize_operation(a, txn->failure[i]);
     }
     return error;
 }
 
-int model_auth_judge(const struct model *m, const Etcdserverpb__InternalRaftRequest *request)
+int model_auth_check(const struct model *m, const Etcdserverpb__InternalRaftRequest *request)
 {
     const Etcdserverpb__RequestHeader *header = request->header;
     const struct asking a = {.model = m,
                              .user = header == NULL ? -1 : number_of(user_names, header->username),
                              .revision = header == NULL ? 0 : header->auth_revision};
     return !m->auth.enabled                ? 0
-           : request->put != NULL          ? judge_put(&a, request->put)
+           : request->put != NULL          ? authorize_put(&a, request->put)
            : request->txn != NULL          ? authorize_txn(&a, request->txn)
            : request->lease_revoke != NULL ? permit_lease(&a, request->lease_revoke->id)
            : request->delete_range != NULL

@@ -27,7 +27,7 @@ void model_grant_range(int grant, int *lo, int *hi);
 bool model_auth_allows(const struct model_auth *auth, int user, enum model_right right, int lo, int hi);
 
 /* What an entry's request is refused with, for whoever made it; 0 = it is allowed. */
-int model_auth_judge(const struct model *m, const Etcdserverpb__InternalRaftRequest *request);
+int model_auth_check(const struct model *m, const Etcdserverpb__InternalRaftRequest *request);
 /* Applies one about users and permissions; false = it is another one. */
 bool model_auth_apply(struct model_auth *auth, const Etcdserverpb__InternalRaftRequest *request, int *error);
 

@@ -255,7 +255,7 @@ static void strike(struct sim *s)
     }
 }
 
-static void mend(struct sim *s)
+static void end_faults(struct sim *s)
 {
     s->nemesis.heal_ms = s->nemesis.settle_ms = s->nemesis.next_ms = SIM_NEVER;
     sim_net_heal(s);
@@ -294,7 +294,7 @@ static void change_over(struct sim *s)
         s->nemesis.next_ms = s->now_ms;
         s->nemesis.turn_ms = s->now_ms + sim_between(s, 2000, 20000);
     } else {
-        mend(s);
+        end_faults(s);
         uint64_t space_ms = leave_some_full(s) ? SPACE_WITHIN_MS : 0;
         sim_check_liveness_expect(s, HEAL_WITHIN_MS, space_ms);
         s->nemesis.turn_ms = s->now_ms + HEAL_WITHIN_MS + space_ms + 500; /* sooner once it has healed */
@@ -352,6 +352,6 @@ void sim_nemesis_end(struct sim *s)
     s->ending = true;
     s->nemesis.storm = false;
     s->nemesis.turn_ms = SIM_NEVER;
-    mend(s);
+    end_faults(s);
     sim_check_liveness_expect(s, HEAL_WITHIN_MS, 0);
 }

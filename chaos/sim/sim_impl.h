@@ -291,7 +291,7 @@ void sim_life_end(struct sim_member *m);  /* removed from the cluster: its disk 
 int sim_index_keep(struct core_env *env, const struct kv_cache_chunk *chunk); /* core_env.write_index_cache */
 void sim_index_leave(struct sim_member *m);
 struct kv_rows *sim_index_rows(struct sim_member *m); /* for kv_open */
-void sim_index_judge(struct sim_member *m);           /* behind it */
+void sim_index_check(struct sim_member *m);           /* behind it */
 bool sim_disk_dead(const struct sim_member *m);
 
 /* jobs.c */

@@ -117,7 +117,7 @@ static void survey_turn(struct backup_agent *agent)
                               .lineage = *lineage,
                               .slot_s = is_new ? 0 : agent->last_slot_s};
     agent->checked_slot_s = agent->last_slot_s;
-    backup_agent_post(agent, is_new ? BACKUP_LANE_WRITE : BACKUP_LANE_READ, &survey->job);
+    backup_agent_post(agent, is_new ? BACKUP_QUEUE_WRITE : BACKUP_QUEUE_READ, &survey->job);
 }
 
 /* --- the turn ----------------------------------------------------------------------------------------------------- */
@@ -152,8 +152,9 @@ struct backup_agent *backup_agent_new(const struct backup_agent_config *config)
 {
     struct backup_agent *agent = mem_zalloc(sizeof *agent);
     agent->config = *config;
-    for (size_t lane = 0; lane < BACKUP_LANES; lane++) {
-        agent->stores[lane] = (struct backup_store){.target = config->targets[lane], .recipients = config->recipients};
+    for (size_t queue = 0; queue < BACKUP_QUEUES; queue++) {
+        agent->stores[queue] =
+            (struct backup_store){.target = config->targets[queue], .recipients = config->recipients};
     }
     agent->lead.schedule = &agent->config.schedule;
     list_init(&agent->orders);

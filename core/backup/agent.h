@@ -2,7 +2,7 @@
  * (orders.c), takes backups (run.c) and archives the WAL (archiver.c). Like the core, it never asks the operating
  * system for anything. Its host gives it the time and runs its jobs, so the server and the simulator run the same code.
  *
- * All access to the destination runs as jobs on the host's lanes (job queues). A destination that hangs blocks one lane
+ * All access to the destination runs as jobs on the host's queues (job queues). A destination that hangs blocks one queue
  * and nothing else: the member declines further backups, and another member takes over.
  *
  * Thread: the core's, unless noted. */
@@ -15,28 +15,28 @@
 #include "snapshot/backup/backup_coordinator.h"
 #include "snapshot/backup/backup_policy.h"
 
-/* A lane is a queue whose jobs run in order. Each lane has its own backup_target. */
-enum backup_lane { BACKUP_LANE_WRITE, BACKUP_LANE_READ, BACKUP_LANE_ARCHIVE, BACKUP_LANES };
+/* A queue is a queue whose jobs run in order. Each queue has its own backup_target. */
+enum backup_queue { BACKUP_QUEUE_WRITE, BACKUP_QUEUE_READ, BACKUP_QUEUE_ARCHIVE, BACKUP_QUEUES };
 
 struct backup_job {
     struct list node;                     /* for the host's use */
-    int (*run)(struct backup_job *job);   /* runs on the lane; on failure, it sets store->reason */
+    int (*run)(struct backup_job *job);   /* runs on the queue; on failure, it sets store->reason */
     void (*done)(struct backup_job *job); /* on the core's thread */
     int error;
     char reason[BACKUP_REASON_BYTES];
 
-    struct backup_store *store; /* the lane's store; set by backup_agent_post */
+    struct backup_store *store; /* the queue's store; set by backup_agent_post */
 };
-/* For the host: call this on the lane, and then `done` on the core's thread. */
+/* For the host: call this on the queue, and then `done` on the core's thread. */
 void backup_job_run(struct backup_job *job);
 
 struct backup_host {
-    void (*post)(struct backup_host *host, enum backup_lane lane, struct backup_job *job);
+    void (*post)(struct backup_host *host, enum backup_queue queue, struct backup_job *job);
     uint64_t (*now_ms)(struct backup_host *host); /* monotonic */
     int64_t (*wall_ms)(struct backup_host *host);
     /* Call backup_agent_turn at this time; UINT64_MAX = never. Also give the core a turn soon: it may have new work. */
     void (*wake_at)(struct backup_host *host, uint64_t at_ms);
-    /* Called on the write lane before each write. It may sleep, to leave disk bandwidth to clients. May be NULL. */
+    /* Called on the write queue before each write. It may sleep, to leave disk bandwidth to clients. May be NULL. */
     void (*pace)(struct backup_host *host, size_t bytes);
 };
 
@@ -45,8 +45,8 @@ struct backup_agent_config {
     struct core *core;
     struct core_env *env;
     struct wal *wal;
-    const char *name, *destination;              /* for manifests and the log; they outlive the agent */
-    struct backup_target *targets[BACKUP_LANES]; /* owned by the host; all NULL if there is no destination */
+    const char *name, *destination;               /* for manifests and the log; they outlive the agent */
+    struct backup_target *targets[BACKUP_QUEUES]; /* owned by the host; all NULL if there is no destination */
     struct backup_schedule schedule;
     struct backup_policy keep;
     struct age_recipients recipients;
@@ -134,7 +134,7 @@ void backup_verification_start(struct backup_agent *agent, struct backup_verific
 
 /* --- status ------------------------------------------------------------------------------------------------------- */
 
-void backup_agent_post(struct backup_agent *agent, enum backup_lane lane, struct backup_job *job);
+void backup_agent_post(struct backup_agent *agent, enum backup_queue queue, struct backup_job *job);
 const struct backup_agent_stats *backup_agent_stats(const struct backup_agent *agent);
 int64_t backup_agent_running_since_s(const struct backup_agent *agent); /* 0 = this member is taking no backup */
 bool backup_agent_hangs(const struct backup_agent *agent);              /* the destination does not respond */

@@ -18,7 +18,7 @@ struct survey {
 
 struct backup_agent {
     struct backup_agent_config config;
-    struct backup_store stores[BACKUP_LANES];
+    struct backup_store stores[BACKUP_QUEUES];
     struct backup_agent_stats stats;
     atomic_bool stopping;
 
@@ -56,7 +56,7 @@ static inline int64_t agent_wall_s(const struct backup_agent *agent)
 
 static inline bool agent_has_destination(const struct backup_agent *agent)
 {
-    return agent->stores[BACKUP_LANE_WRITE].target != NULL;
+    return agent->stores[BACKUP_QUEUE_WRITE].target != NULL;
 }
 
 /* Asks the host for a turn, after a change outside a turn. */
@@ -86,7 +86,7 @@ uint64_t run_turn(struct backup_run *run);
 void run_permit(struct backup_run *run, uint64_t number); /* the leader has renewed the permit */
 void run_report(const struct backup_run *run, struct backup_report *report);
 void run_forget(struct backup_run *run, const struct backup_now *now);
-int64_t run_since_s(const struct backup_run *run); /* its start; 0 if it has finished, and only its lane is busy */
+int64_t run_since_s(const struct backup_run *run); /* its start; 0 if it has finished, and only its queue is busy */
 bool run_hangs(const struct backup_run *run);
 void run_abort(struct backup_run *run, const char *why);
 void run_free(struct backup_run *run);

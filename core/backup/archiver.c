@@ -44,7 +44,7 @@ struct archiver {
     uint64_t barrier_until_ms;    /* 0 = no round waits for the barrier */
     int64_t barrier_s, current_s; /* the start of this barrier, and of the last one that passed */
 
-    /* The lane owns these while the job runs. */
+    /* The queue owns these while the job runs. */
     struct backup_job job;
     struct backup_archive work;
     struct moments moments;
@@ -212,7 +212,7 @@ static void post(struct archiver *a, int (*run)(struct backup_job *job), void (*
     a->job_out = true;
     a->job = (struct backup_job){.run = run, .done = done};
     a->successes = a->agent->stats.successes;
-    backup_agent_post(a->agent, BACKUP_LANE_ARCHIVE, &a->job);
+    backup_agent_post(a->agent, BACKUP_QUEUE_ARCHIVE, &a->job);
 }
 
 /* Handles a finished job. Returns false if it failed, or if its result no longer matters. */
@@ -345,7 +345,7 @@ static void follow_lineage(struct archiver *a, uint64_t lineage)
     const struct core *core = agent->config.core;
     CHECK(!a->job_out);
     backup_archive_free(&a->work);
-    a->work = (struct backup_archive){.store = &agent->stores[BACKUP_LANE_ARCHIVE],
+    a->work = (struct backup_archive){.store = &agent->stores[BACKUP_QUEUE_ARCHIVE],
                                       .wal = agent->config.wal,
                                       .member_id = core_member_id(core),
                                       .cluster_id = core_cluster_id(core),

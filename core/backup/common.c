@@ -11,10 +11,10 @@ void backup_job_run(struct backup_job *job)
     snprintf(job->reason, sizeof job->reason, "%s", job->error != 0 ? job->store->reason : "");
 }
 
-void backup_agent_post(struct backup_agent *agent, enum backup_lane lane, struct backup_job *job)
+void backup_agent_post(struct backup_agent *agent, enum backup_queue queue, struct backup_job *job)
 {
-    job->store = &agent->stores[lane];
-    agent->config.host->post(agent->config.host, lane, job);
+    job->store = &agent->stores[queue];
+    agent->config.host->post(agent->config.host, queue, job);
 }
 
 void agent_failed(struct backup_agent *agent, const char *message, const char *error)

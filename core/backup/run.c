@@ -25,7 +25,7 @@ enum phase {
     PHASE_SURVEY,  /* list this lineage's files in the destination */
     PHASE_BARRIER, /* catch up with the cluster, then compare the WAL with those files */
     PHASE_FORK,    /* the histories differ: wait for a new lineage, then start over */
-    PHASE_COPY,    /* the core's worker produces snapshot chunks, and the lane writes them */
+    PHASE_COPY,    /* the core's worker produces snapshot chunks, and the queue writes them */
     PHASE_VERIFY,  /* the snapshot is synced and read back */
     PHASE_PERMIT,  /* wait for the leader to renew the permit */
     PHASE_COMMIT,  /* the snapshot gets its name and its manifest */
@@ -42,7 +42,7 @@ struct backup_run {
     bool ended; /* success or failure has been reported */
     uint64_t started_ms, permit_until_ms;
 
-    /* The lane owns these while a job runs. */
+    /* The queue owns these while a job runs. */
     struct backup_job job;
     struct backup_writer writer;
     struct snapshot_chunk chunk;
@@ -67,7 +67,7 @@ struct backup_run {
 
 static struct backup_target *target_of(const struct backup_run *run)
 {
-    return run->agent->stores[BACKUP_LANE_WRITE].target;
+    return run->agent->stores[BACKUP_QUEUE_WRITE].target;
 }
 
 /* --- jobs --------------------------------------------------------------------------------------------------------- */
@@ -84,7 +84,7 @@ static void post(struct backup_run *run, int (*work)(struct backup_job *job), vo
     run->applied_index = kv_applied_index(core_kv(run->agent->config.core));
     run->job_since_ms = agent_now_ms(run->agent);
     run->job = (struct backup_job){.run = work, .done = done};
-    backup_agent_post(run->agent, BACKUP_LANE_WRITE, &run->job);
+    backup_agent_post(run->agent, BACKUP_QUEUE_WRITE, &run->job);
 }
 
 static void read_lineage(struct backup_run *run, const struct backup_catalog *catalog)
@@ -202,7 +202,7 @@ void run_free(struct backup_run *run)
     free(run);
 }
 
-/* Frees the run once neither the lane nor the worker uses it. */
+/* Frees the run once neither the queue nor the worker uses it. */
 static void free_if_unused(struct backup_run *run)
 {
     struct backup_agent *agent = run->agent;
@@ -492,7 +492,7 @@ void run_start(struct backup_agent *agent, uint64_t number, int64_t slot_s, stru
                                .now = now,
                                .started_ms = agent_now_ms(agent),
                                .permit_until_ms = agent_now_ms(agent) + BACKUP_PERMIT_MS,
-                               .writer = {.store = &agent->stores[BACKUP_LANE_WRITE]}};
+                               .writer = {.store = &agent->stores[BACKUP_QUEUE_WRITE]}};
     run->writer.manifest = (struct backup_manifest){.time_s = run->since_s,
                                                     .slot_s = slot_s,
                                                     .zstd = config->zstd,

@@ -79,5 +79,5 @@ void backup_verification_start(struct backup_agent *agent, struct backup_verific
     verification->lineage = *core_lineage(agent->config.core);
     verification->cluster_id = core_cluster_id(agent->config.core);
     verification->job = (struct backup_job){.run = verify, .done = verified};
-    backup_agent_post(agent, BACKUP_LANE_READ, &verification->job);
+    backup_agent_post(agent, BACKUP_QUEUE_READ, &verification->job);
 }

@@ -68,18 +68,18 @@ static void record_peer(struct core *core, const struct peer_hash *peer, bool lo
     }
 }
 
-void repair_doubt_record(struct core *core, const struct repair_tally *tally)
+void repair_doubt_record(struct core *core, const struct repair_evidence *evidence)
 {
     struct repair_doubt *doubt = &core->repair.doubt;
     const struct peer_hashes *peers = &core->repair.hash.peers;
     for (size_t i = 0; i < peers->count; i++) {
-        record_peer(core, &peers->peers[i], !tally->refuted);
+        record_peer(core, &peers->peers[i], !evidence->refuted);
     }
-    doubt->backed = tally->backed;
-    if (tally->agrees || tally->different > 0) {
+    doubt->backed = evidence->backed;
+    if (evidence->agrees || evidence->different > 0) {
         doubt->compared_ms = core->now_ms;
     }
-    if (tally->confirms && tally->majority == NULL && kv_provenance(core->kv) != KV_INDEPENDENT) {
+    if (evidence->confirms && evidence->majority == NULL && kv_provenance(core->kv) != KV_INDEPENDENT) {
         set_provenance(core, KV_INDEPENDENT);
         event_add(core, &(struct core_event){.kind = CORE_EVENT_BACKEND_CONFIRMED});
     }

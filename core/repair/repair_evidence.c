@@ -110,10 +110,10 @@ static bool differ_alike(const struct core *core, const struct peer_hash *a, con
            (relation == REPAIR_OTHER_LEASES && a->summary.leases == b->summary.leases);
 }
 
-static void find_majority(const struct core *core, struct repair_tally *tally)
+static void find_majority(const struct core *core, struct repair_evidence *evidence)
 {
     const struct peer_hashes *peers = &core->repair.hash.peers;
-    for (size_t i = 0; i < peers->count && tally->majority == NULL; i++) {
+    for (size_t i = 0; i < peers->count && evidence->majority == NULL; i++) {
         size_t voters = 0, witnesses = 0;
         for (size_t k = 0; k < peers->count; k++) {
             const struct peer_hash *peer = &peers->peers[k];
@@ -122,41 +122,41 @@ static void find_majority(const struct core *core, struct repair_tally *tally)
             witnesses += counts && is_witness(core, peer);
         }
         if (voters >= quorum(core)) {
-            tally->majority = &peers->peers[i];
-            tally->majority_count = voters;
-            tally->refuted =
+            evidence->majority = &peers->peers[i];
+            evidence->majority_count = voters;
+            evidence->refuted =
                 witnesses >= quorum(core) && (kv_provenance(core->kv) != KV_ADOPTED || CANARY(REPAIR_COPIES_ANY_PEER));
         }
     }
 }
 
-struct repair_tally repair_tally(const struct core *core)
+struct repair_evidence repair_evidence(const struct core *core)
 {
     const struct peer_hashes *peers = &core->repair.hash.peers;
     const bool votes = is_voter(core, core->config.member_id);
-    struct repair_tally tally = {0};
+    struct repair_evidence evidence = {0};
     size_t compared_voters = votes, witnesses = 0, voting_witnesses = votes && peer_hashes_independent(core);
     for (size_t i = 0; i < peers->count; i++) {
         const struct peer_hash *peer = &peers->peers[i];
         enum repair_relation relation = repair_relation(core, peer);
         bool voter = is_voter(core, peer->call.to), same = relation == REPAIR_SAME;
         compared_voters += voter && relation != REPAIR_INCOMPARABLE;
-        tally.different += !same && relation != REPAIR_INCOMPARABLE;
-        tally.same += same;
-        tally.same_voters += same && voter;
+        evidence.different += !same && relation != REPAIR_INCOMPARABLE;
+        evidence.same += same;
+        evidence.same_voters += same && voter;
         witnesses += same && is_witness(core, peer);
         voting_witnesses += same && voter && is_witness(core, peer);
     }
-    tally.complete = compared_voters == kv_voter_count(core->kv);
-    tally.agrees = tally.same_voters + votes >= quorum(core);
-    tally.backed = voting_witnesses >= quorum(core);
+    evidence.complete = compared_voters == kv_voter_count(core->kv);
+    evidence.agrees = evidence.same_voters + votes >= quorum(core);
+    evidence.backed = voting_witnesses >= quorum(core);
     /* At most one of two independent members is the source of a copy. They must be a quorum too, or the copy would turn
      * two of five that are wrong alike into a majority. If all voters agree, no other version exists that the copy
      * could outvote; otherwise a cluster that grew from one member would never have evidence. */
-    tally.confirms =
-        (witnesses >= 2 && witnesses >= quorum(core)) || (tally.same >= 2 && tally.complete && tally.different == 0);
-    find_majority(core, &tally);
-    return tally;
+    evidence.confirms = (witnesses >= 2 && witnesses >= quorum(core)) ||
+                        (evidence.same >= 2 && evidence.complete && evidence.different == 0);
+    find_majority(core, &evidence);
+    return evidence;
 }
 
 /* If this member is ahead of its peers, it hashes the part that it has in common with a majority, or else with the peer

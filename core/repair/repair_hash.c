@@ -82,13 +82,13 @@ static bool was_downloaded(const struct core *core)
     return core->repair.hash.unconfirmed && !core->config.backend_replayed;
 }
 
-static void report_difference(struct core *core, const struct repair_tally *tally)
+static void report_difference(struct core *core, const struct repair_evidence *evidence)
 {
     struct repair_hash *state = &core->repair.hash;
-    CHECK(repair_enabled(core) && tally->refuted && tally->majority_count > kv_voter_count(core->kv) / 2,
+    CHECK(repair_enabled(core) && evidence->refuted && evidence->majority_count > kv_voter_count(core->kv) / 2,
           "law 9: intact data is replaced only against a quorum");
-    const struct kv_hash_result own = state->own.hash, majority = tally->majority->result;
-    const enum repair_relation relation = repair_relation(core, tally->majority);
+    const struct kv_hash_result own = state->own.hash, majority = evidence->majority->result;
+    const enum repair_relation relation = repair_relation(core, evidence->majority);
     end_attempt(core);
     state->verdict = REPAIR_DIFFERS;
     event_add(core, &(struct core_event){.kind = was_downloaded(core) ? CORE_EVENT_REBUILD_FAILED
@@ -96,7 +96,7 @@ static void report_difference(struct core *core, const struct repair_tally *tall
                                          .own = own,
                                          .other = majority,
                                          .reason = repair_relation_name(relation),
-                                         .count = tally->majority_count});
+                                         .count = evidence->majority_count});
     if (was_downloaded(core)) {
         repair_notify(core, CORE_REPAIR_HASH_DIFFERS_AGAIN);
         return;
@@ -106,10 +106,10 @@ static void report_difference(struct core *core, const struct repair_tally *tall
         snprintf(reason, sizeof reason,
                  "the hash is %" PRIu32 " at revision %" PRId64 ", but %zu other members agree on %" PRIu32
                  " at revision %" PRId64,
-                 own.hash, own.hash_revision, tally->majority_count, majority.hash, majority.hash_revision);
+                 own.hash, own.hash_revision, evidence->majority_count, majority.hash, majority.hash_revision);
     } else {
         snprintf(reason, sizeof reason, "the rebuilt database differs from %zu other members in its %s",
-                 tally->majority_count, repair_relation_name(relation));
+                 evidence->majority_count, repair_relation_name(relation));
     }
     core->env->damaged(core->env, CORE_DAMAGE_HASH, reason);
 }
@@ -124,9 +124,9 @@ static const char *reason_to_keep(const struct core *core, uint64_t id)
 {
     const struct repair_hash *state = &core->repair.hash;
     if (alarms_are_inherited(core)) { /* each voter may have been restored from another source */
-        const struct repair_tally tally = repair_tally(core);
-        if (tally.different == 0) {
-            return tally.complete ? NULL : NOT_COMPARED;
+        const struct repair_evidence evidence = repair_evidence(core);
+        if (evidence.different == 0) {
+            return evidence.complete ? NULL : NOT_COMPARED;
         }
     }
     const char *reason = id == core->config.member_id      ? NULL
@@ -195,7 +195,7 @@ static size_t find_alarm(const struct core *core, Etcdserverpb__AlarmMember *con
 
 static void clear_alarms(struct core *core)
 {
-    if (!core->repair.hash.unconfirmed && (!alarms_are_inherited(core) || repair_tally(core).different > 0)) {
+    if (!core->repair.hash.unconfirmed && (!alarms_are_inherited(core) || repair_evidence(core).different > 0)) {
         end_attempt(core);
         return;
     }
@@ -227,12 +227,12 @@ static size_t removed_count(const struct core *core)
     return count;
 }
 
-static void agree(struct core *core, const struct repair_tally *tally)
+static void agree(struct core *core, const struct repair_evidence *evidence)
 {
     struct repair_hash *state = &core->repair.hash;
     state->verdict = REPAIR_AGREES;
     event_add(core, &(struct core_event){
-                        .kind = CORE_EVENT_COMPARE_AGREES, .own = state->own.hash, .count = tally->same_voters});
+                        .kind = CORE_EVENT_COMPARE_AGREES, .own = state->own.hash, .count = evidence->same_voters});
     clear_alarms(core);
 }
 
@@ -241,25 +241,25 @@ static void decide(struct core *core)
     struct repair_hash *state = &core->repair.hash;
     state->own.after = peer_hashes_summary(core);
     state->own.removed_after = removed_count(core);
-    const struct repair_tally tally = repair_tally(core);
+    const struct repair_evidence evidence = repair_evidence(core);
     const bool was_held = state->held;
-    if (state->unconfirmed && (tally.same > 0 || tally.different > 0 || tally.agrees)) {
-        state->held = tally.different > 0 && (tally.same == 0 || tally.majority != NULL);
+    if (state->unconfirmed && (evidence.same > 0 || evidence.different > 0 || evidence.agrees)) {
+        state->held = evidence.different > 0 && (evidence.same == 0 || evidence.majority != NULL);
     }
-    repair_doubt_record(core, &tally);
-    if (tally.refuted) {
-        report_difference(core, &tally);
+    repair_doubt_record(core, &evidence);
+    if (evidence.refuted) {
+        report_difference(core, &evidence);
     } else if (state->held) {
         if (!was_held) {
             event_add(core, &(struct core_event){.kind = CORE_EVENT_REBUILD_HELD});
         }
         retry(core, "the rebuilt database differs from another member's");
-    } else if (tally.agrees) {
-        agree(core, &tally);
-    } else if (tally.majority != NULL) {
+    } else if (evidence.agrees) {
+        agree(core, &evidence);
+    } else if (evidence.majority != NULL) {
         end_undecided(
             core, "a majority has another hash, but it is not proven to be independent and of this member's history");
-    } else if (tally.complete) {
+    } else if (evidence.complete) {
         end_undecided(core, "no majority of the voters agrees on one hash");
     } else {
         retry(core, "too few members reported a hash for the same revisions");

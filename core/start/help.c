@@ -74,7 +74,7 @@ void start_survey(struct start *start)
     start_collect_urls(start);
     struct replies replies;
     facts->survey = survey_as(start, &asker, &replies);
-    const struct survey_reply *offer = start_judge_takeover(start, replies.items, replies.count);
+    const struct survey_reply *offer = start_evaluate_takeover(start, replies.items, replies.count);
     if (offer != NULL) {
         asker.cluster_id = offer->cluster_id;
         asker.joins = offer->status.history;

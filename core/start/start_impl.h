@@ -55,7 +55,8 @@ int start_ask_replacement(struct start *start);
 /* takeover.c */
 int start_inspect_takeover(struct start *start);
 /* Sets facts.takeover. Returns the reply of a restored member that this one is to join, or NULL. */
-const struct survey_reply *start_judge_takeover(struct start *start, const struct survey_reply *replies, size_t count);
+const struct survey_reply *start_evaluate_takeover(struct start *start, const struct survey_reply *replies,
+                                                   size_t count);
 int start_note_takeover(struct start *start); /* sets the marks that the last survey calls for */
 /* Whether this member has no entries yet, and joined the same restore before that took a new history ID. */
 bool start_has_joined_restore(const struct start_facts *facts);

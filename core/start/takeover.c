@@ -249,7 +249,8 @@ bool start_has_joined_restore(const struct start_facts *facts)
            (files->marks & REPAIR_MARK_LOST) == 0 && is_same_restore(files->history, facts->takeover.restore);
 }
 
-const struct survey_reply *start_judge_takeover(struct start *start, const struct survey_reply *replies, size_t count)
+const struct survey_reply *start_evaluate_takeover(struct start *start, const struct survey_reply *replies,
+                                                   size_t count)
 {
     struct start_facts *facts = &start->facts;
     struct takeover_party *peers = arena_alloc(&start->arena, (count + 1) * sizeof *peers);

@@ -198,7 +198,7 @@ static enum access needs(const struct access_rule *rule, const ProtobufCMessage 
     return alarm->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET ? ACCESS_USER : ACCESS_ROOT;
 }
 
-static int judge(const struct door *door, struct call *call, const ProtobufCMessage *request)
+static int authorize(const struct door *door, struct call *call, const ProtobufCMessage *request)
 {
     struct auth_who who;
     int error = 0;
@@ -217,9 +217,9 @@ static int judge(const struct door *door, struct call *call, const ProtobufCMess
     return ERR_PERMISSION_DENIED;
 }
 
-static void judge_and_enter(const struct door *door, struct call *call, const ProtobufCMessage *request)
+static void authorize_and_enter(const struct door *door, struct call *call, const ProtobufCMessage *request)
 {
-    int error = judge(door, call, request);
+    int error = authorize(door, call, request);
     if (error != 0) {
         call_fail(call, error);
     } else {
@@ -242,7 +242,7 @@ static void caught_up(struct core_request *barrier, int error, ProtobufCMessage 
     if (stream) {
         call_resume(call); /* only schedules the delivery; must come first, since the next line may end the call */
     }
-    judge_and_enter(visitor->door, call, visitor->request);
+    authorize_and_enter(visitor->door, call, visitor->request);
 }
 
 static void left(struct call *call, int reason)
@@ -306,7 +306,7 @@ static void arrive(struct door *door, struct call *call, const ProtobufCMessage 
     } else if (is_free || rule->needs == ACCESS_BY_PERMISSIONS) {
         enter(door, call, request);
     } else {
-        judge_and_enter(door, call, request);
+        authorize_and_enter(door, call, request);
     }
 }
 

@@ -25,8 +25,8 @@ struct lease_answer {
 
     /* A user other than root may list the leases only with read permission on all of their keys. */
     struct auth_who who;
-    bool judges;
-    size_t judged, keys_left;
+    bool needs_authorization;
+    size_t authorized, keys_left;
 
     /* The output: first `head`, the fields before the items, then each item as `prefix` and `content`. */
     struct bytes head;
@@ -179,24 +179,24 @@ static int may_read(void *arg, struct bytes key)
 }
 
 /* Checks the user's permissions on the leases' keys. Returns 0 if all are readable, KV_MORE, or the error. */
-static int judge(struct lease_answer *a, size_t budget)
+static int authorize(struct lease_answer *a, size_t budget)
 {
     size_t count;
-    if (!a->judges) {
+    if (!a->needs_authorization) {
         return 0;
     }
     const struct lease_entry *leases = lease_query_entries(a->query, &count);
-    while (a->judged < count) {
+    while (a->authorized < count) {
         if (budget == 0) {
             return KV_MORE;
         }
         budget--;
-        int error = lease_authorize_keys(kv_leases(core_kv(a->services->core)), leases[a->judged].id, &a->keys_left,
+        int error = lease_authorize_keys(kv_leases(core_kv(a->services->core)), leases[a->authorized].id, &a->keys_left,
                                          may_read, a, &budget);
         if (error != 0) {
             return error;
         }
-        a->judged++;
+        a->authorized++;
         a->keys_left = SIZE_MAX;
     }
     return 0;
@@ -212,7 +212,7 @@ static void proceed(struct service_task *task)
     if (a->measured == 0 && !lease_query_step(a->query, SLICE)) {
         return;
     }
-    int error = judge(a, SLICE);
+    int error = authorize(a, SLICE);
     if (error == KV_MORE) {
         return;
     }
@@ -263,7 +263,7 @@ void lease_list_leases(struct services *services, struct call *call)
     }
     struct lease_answer *a = answer_new(services, call);
     a->who = who;
-    a->judges = auth_root(kv_auth(core_kv(services->core)), &who) != 0;
+    a->needs_authorization = auth_root(kv_auth(core_kv(services->core)), &who) != 0;
     a->keys_left = SIZE_MAX;
     start(a);
 }

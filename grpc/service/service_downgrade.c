@@ -60,7 +60,7 @@ static void write_info(struct downgrade *d, bool enabled)
 
 /* --- validation --------------------------------------------------------------------------------------------------- */
 
-static int judge(const struct downgrade *d)
+static int validate_target(const struct downgrade *d)
 {
     const struct kv *kv = core_kv(d->services->core);
     unsigned major, minor;
@@ -91,7 +91,7 @@ static void allowed(struct core_request *barrier, int error, ProtobufCMessage *n
     struct downgrade *d = barrier->owner;
     bool cancels = d->request->action == ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__CANCEL;
     if (error == 0 && !cancels) {
-        error = judge(d);
+        error = validate_target(d);
     }
     if (error != 0) {
         call_fail(d->call, error);

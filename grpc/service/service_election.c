@@ -39,7 +39,7 @@ static void elected(struct lock_queue *c)
 }
 
 /* Continues after updating the value of a key that this session created in an earlier campaign. */
-static void proposed_anew(struct lock_queue *c, const ProtobufCMessage *response)
+static void value_updated(struct lock_queue *c, const ProtobufCMessage *response)
 {
     if (lock_queue_succeeded(response)) {
         lock_queue_wait(c, elected);
@@ -56,7 +56,7 @@ static void entered(struct lock_queue *c, const ProtobufCMessage *response)
     c->revision = own == NULL ? c->header.revision : own->create_revision;
     if (own != NULL && !bytes_equal(view(own->value), view(request->value))) {
         c->placed = true;
-        lead(c, lock_queue_put(c, c->key, view(request->value)), proposed_anew);
+        lead(c, lock_queue_put(c, c->key, view(request->value)), value_updated);
     } else {
         lock_queue_wait(c, elected);
     }

@@ -10,7 +10,7 @@
 
 #define PULL_BYTES ((size_t)64 * 1024)
 #define STALL_MS 30000
-#define JUDGE_AT_ONCE 1000 /* watchers reauthorized per step */
+#define REAUTHORIZE_AT_ONCE 1000 /* watchers reauthorized per step */
 
 struct watch_call {
     struct service_watcher watcher;
@@ -24,10 +24,10 @@ struct watch_call {
     struct loop_timer delay_timer;
     struct loop_timer stall; /* runs while the hub has more than the client has accepted */
 
-    struct list open;  /* in services->watches, or in services->to_reauthorize after an auth change */
-    size_t judge_left; /* watchers that remain to be reauthorized */
-    bool judged;       /* false during reauthorization; nothing is pulled then */
-    uint64_t checked;  /* for revocation_end_call */
+    struct list open;        /* in services->watches, or in services->to_reauthorize after an auth change */
+    size_t reauthorize_left; /* watchers that remain to be reauthorized */
+    bool authorized;         /* false during reauthorization; nothing is pulled then */
+    uint64_t checked;        /* for revocation_end_call */
 };
 
 static void enlist(struct watch_call *watch)
@@ -163,13 +163,13 @@ static void users_changed(struct services *services)
     list_each(node, &services->to_reauthorize)
     {
         struct watch_call *watch = container_of(node, struct watch_call, open);
-        watch->judged = now == 0;
-        watch->judge_left = SIZE_MAX;
+        watch->authorized = now == 0;
+        watch->reauthorize_left = SIZE_MAX;
     }
 }
 
 /* Cancels the watchers whose permissions were revoked. etcd lets them continue. */
-static void judge_some(struct services *services)
+static void reauthorize_some(struct services *services)
 {
     users_changed(services);
     while (!list_empty(&services->to_reauthorize) && !loop_late(services->loop, LOOP_WORK_NS)) {
@@ -178,11 +178,11 @@ static void judge_some(struct services *services)
         if (revocation_end_call(services, watch->call, &watch->checked)) {
             continue;
         }
-        if (!watch->judged &&
-            !watch_authorize(watch->stream, &watch->judge_left, may_go_on, watch, reason, JUDGE_AT_ONCE)) {
+        if (!watch->authorized &&
+            !watch_authorize(watch->stream, &watch->reauthorize_left, may_go_on, watch, reason, REAUTHORIZE_AT_ONCE)) {
             continue;
         }
-        watch->judged = true;
+        watch->authorized = true;
         list_remove(&watch->open);
         list_push_back(&services->watches, &watch->open);
     }
@@ -192,14 +192,14 @@ static void judge_some(struct services *services)
 
 bool service_watch_run(struct services *services)
 {
-    judge_some(services);
+    reauthorize_some(services);
     struct list now;
     list_init(&now);
     list_splice(&now, &services->watching);
     struct list *node;
     while ((node = list_pop_front(&now)) != NULL) {
         struct watch_call *watch = container_of(node, struct watch_call, node);
-        if (watch->judged && !delayed_by_failpoint(watch)) {
+        if (watch->authorized && !delayed_by_failpoint(watch)) {
             pull(watch);
         }
         enlist(watch);
@@ -337,7 +337,7 @@ static void open_watch(void *service, struct call *call)
     watch->call = call;
     watch->services = services;
     list_init(&watch->node);
-    watch->judged = true;
+    watch->authorized = true;
     watch->checked = revocation_revision(services);
     /* Identify the user now, so that revocation also ends a stream without watchers. create() reports a bad token. */
     struct auth_who who;

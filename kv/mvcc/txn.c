@@ -522,11 +522,11 @@ int kv_permit_range(struct kv *kv, const struct auth_who *who, const Etcdserverp
 /* KV_MORE, or KV_DONE with either read->allowed or read->error set. */
 static int authorize_read(struct kv *kv, struct kv_txn_read *read, size_t *budget)
 {
-    if (read->judge == NULL) {
+    if (read->authorization == NULL) {
         kv_pin_take(kv, &read->pin, kv->revision); /* keeps `kv` alive between slices */
-        read->judge = authorize_txn(kv, read->who, read->request, read->arena);
+        read->authorization = authorize_txn(kv, read->who, read->request, read->arena);
     }
-    int progress = authorize_step(read->judge, budget);
+    int progress = authorize_step(read->authorization, budget);
     if (progress == KV_MORE) {
         return KV_MORE;
     }

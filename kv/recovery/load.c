@@ -202,7 +202,7 @@ const struct backend_rows *kv_rows_reader(struct kv_rows *rows)
     return &rows->reader;
 }
 
-static void take_noted(struct kv_rows *rows)
+static void flush_notes(struct kv_rows *rows)
 {
     take_notes(rows, rows->notes, rows->noted);
     rows->noted = 0;
@@ -214,7 +214,7 @@ void kv_rows_add(struct kv_rows *rows, struct bytes key, struct bytes value)
     if (summarize_record(rows, key, value, &rows->notes[rows->noted])) {
         rows->noted++;
         if (rows->noted == NOTES || note->long_key != NULL) {
-            take_noted(rows);
+            flush_notes(rows);
         }
     }
 }
@@ -301,7 +301,7 @@ struct index *load_index(struct kv_rows *rows)
         return index_cache_take(rows->cache);
     }
     CHECK(rows->loader != NULL);
-    take_noted(rows);
+    flush_notes(rows);
     struct index *index = index_load_end(rows->loader);
     rows->loader = NULL;
     return index;

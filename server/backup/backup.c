@@ -18,9 +18,9 @@ static struct backup *of_host(struct backup_host *host)
 
 /* --- the host ----------------------------------------------------------------------------------------------------- */
 
-static void post_job(struct backup_host *host, enum backup_lane lane, struct backup_job *job)
+static void post_job(struct backup_host *host, enum backup_queue queue, struct backup_job *job)
 {
-    backup_thread_post(&of_host(host)->threads[lane], job);
+    backup_thread_post(&of_host(host)->threads[queue], job);
 }
 
 static uint64_t host_now_ms(struct backup_host *host)
@@ -213,10 +213,10 @@ void backup_start(struct backup *backup, struct member *member, struct services 
         .space_work = {.run = measure_space, .done = space_measured},
         .metrics = {.print = print_metrics}};
     read_settings(backup, config);
-    size_t lanes = *config->backup_dir == '\0' ? 0 : config->backup_log_ns > 0 ? BACKUP_LANES : BACKUP_LANE_ARCHIVE;
-    for (size_t lane = 0; lane < lanes; lane++) {
-        backup->settings.targets[lane] = backup_target_new(config->backup_dir, config->backup_credentials);
-        backup_thread_start(&backup->threads[lane], member->loop);
+    size_t queues = *config->backup_dir == '\0' ? 0 : config->backup_log_ns > 0 ? BACKUP_QUEUES : BACKUP_QUEUE_ARCHIVE;
+    for (size_t queue = 0; queue < queues; queue++) {
+        backup->settings.targets[queue] = backup_target_new(config->backup_dir, config->backup_credentials);
+        backup_thread_start(&backup->threads[queue], member->loop);
     }
     backup->agent = backup_agent_new(&backup->settings);
     loop_hook_add(member->loop, &backup->hook);
@@ -246,7 +246,7 @@ static void flush_archive(struct backup *backup)
             return;
         }
         clock_rest_ns(FLUSH_POLL_NS);
-        backup_thread_deliver(&backup->threads[BACKUP_LANE_ARCHIVE]);
+        backup_thread_deliver(&backup->threads[BACKUP_QUEUE_ARCHIVE]);
     }
 }
 
@@ -256,17 +256,17 @@ void backup_stop(struct backup *backup)
     bool all_stopped = true;
     loop_hook_remove(backup->member->loop, &backup->hook);
     flush_archive(backup);
-    for (size_t lane = 0; lane < BACKUP_LANES && targets[lane] != NULL; lane++) {
-        atomic_store(&targets[lane]->stop, true);
+    for (size_t queue = 0; queue < BACKUP_QUEUES && targets[queue] != NULL; queue++) {
+        atomic_store(&targets[queue]->stop, true);
     }
-    for (size_t lane = 0; lane < BACKUP_LANES; lane++) {
-        all_stopped &= backup_thread_stop(&backup->threads[lane]);
+    for (size_t queue = 0; queue < BACKUP_QUEUES; queue++) {
+        all_stopped &= backup_thread_stop(&backup->threads[queue]);
     }
     if (!all_stopped) {
         return; /* a thread that hangs still uses the agent */
     }
     backup_agent_free(backup->agent);
-    for (size_t lane = 0; lane < BACKUP_LANES && targets[lane] != NULL; lane++) {
-        targets[lane]->ops->free(targets[lane]);
+    for (size_t queue = 0; queue < BACKUP_QUEUES && targets[queue] != NULL; queue++) {
+        targets[queue]->ops->free(targets[queue]);
     }
 }

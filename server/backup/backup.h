@@ -31,7 +31,7 @@ struct backup {
     struct member *member;
     struct backup_agent_config settings;
     struct backup_agent *agent;
-    struct backup_thread threads[BACKUP_LANES];
+    struct backup_thread threads[BACKUP_QUEUES];
     struct loop_hook hook;
     struct loop_timer timer;
     uint64_t next_write_ns; /* earliest time of the next write; owned by the write thread */

@@ -70,7 +70,7 @@ static struct reading *start_reading(struct backup *backup, struct call *call)
         call_fail_text(call, GRPC_FAILED_PRECONDITION, "backups are not configured: this member has no --backup-dir");
         return NULL;
     }
-    if (backup->threads[BACKUP_LANE_READ].waiting >= MAX_WAITING) {
+    if (backup->threads[BACKUP_QUEUE_READ].waiting >= MAX_WAITING) {
         call_fail_text(call, GRPC_RESOURCE_EXHAUSTED, "too many requests are waiting for the backup destination");
         return NULL;
     }
@@ -168,7 +168,7 @@ static void list(void *service, struct call *call, const ProtobufCMessage *messa
     (void)message;
     if (reading != NULL) {
         reading->list = (struct backup_job){.run = list_job, .done = listed};
-        backup_agent_post(backup->agent, BACKUP_LANE_READ, &reading->list);
+        backup_agent_post(backup->agent, BACKUP_QUEUE_READ, &reading->list);
     }
 }
 

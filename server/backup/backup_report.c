@@ -117,7 +117,7 @@ static void refresh(struct backup_report_cache *cache)
     const struct backup_agent_stats *stats = backup_agent_stats(backup->agent);
     loop_timer_set(loop, &cache->timer, loop_now_ms(loop) + max_age_of(backup).idle_ms);
     /* If queued after a long verification, the listing would make the destination appear to hang. */
-    if (backup->threads[BACKUP_LANE_READ].waiting > 0) {
+    if (backup->threads[BACKUP_QUEUE_READ].waiting > 0) {
         return;
     }
     cache->next = (struct backup_summary){.backups = KEDGEPB__BACKUPS__INIT,
@@ -127,7 +127,7 @@ static void refresh(struct backup_report_cache *cache)
     cache->listing = true;
     cache->listing_ms = loop_now_ms(loop);
     cache->job = (struct backup_job){.run = list_job, .done = listed};
-    backup_agent_post(backup->agent, BACKUP_LANE_READ, &cache->job);
+    backup_agent_post(backup->agent, BACKUP_QUEUE_READ, &cache->job);
 }
 
 static void refresh_due(struct loop_timer *timer)

@@ -1,4 +1,4 @@
-/* The threads that run the backup agent's blocking jobs, one for each queue (BACKUP_LANES). */
+/* The threads that run the backup agent's blocking jobs, one for each queue (BACKUP_QUEUES). */
 #include "server/backup/backup.h"
 
 #include "base/check.h"

@@ -24,11 +24,11 @@ static void check_key_mode(const char *path)
 }
 
 /* All members normally share the peer CA. --trusted-ca-file is for the certificates of clients, and may be another CA. */
-static void check_chain(const struct side *side, const char *file, const struct tls *own, const struct tls *judge)
+static void check_chain(const struct side *side, const char *file, const struct tls *own, const struct tls *verifier)
 {
     struct arena *arena = &side->config->arena;
     const char *ca = side->tls->trusted_ca_file;
-    const char *error = side->peer || *ca != '\0' ? tls_own_chain_error(arena, own, judge) : NULL;
+    const char *error = side->peer || *ca != '\0' ? tls_own_chain_error(arena, own, verifier) : NULL;
     if (error == NULL) {
         return;
     }
@@ -45,9 +45,9 @@ static void check_chain(const struct side *side, const char *file, const struct 
     }
 }
 
-/* `judge` is a TLS context with the settings that the other side presumably uses to verify this certificate. */
-static void check_certificate(const struct side *side, const char *file, const struct tls *own, const struct tls *judge,
-                              const char *usage)
+/* `verifier` is a TLS context with the settings that the other side presumably uses to verify this certificate. */
+static void check_certificate(const struct side *side, const char *file, const struct tls *own,
+                              const struct tls *verifier, const char *usage)
 {
     struct arena *arena = &side->config->arena;
     const char *error = tls_own_error(arena, own);
@@ -58,20 +58,20 @@ static void check_certificate(const struct side *side, const char *file, const s
                                : "issue a new certificate, or correct this machine's clock if the dates are right");
         return;
     }
-    check_chain(side, file, own, judge);
-    const int days = tls_own_days_left(own, judge);
+    check_chain(side, file, own, verifier);
+    const int days = tls_own_days_left(own, verifier);
     if (days < WARN_DAYS) {
         log_warn(arena_printf(arena, "%s or one of its issuers expires soon", file), log_int("days-left", days),
                  log_str("advice", "renew it and replace the file; no restart is needed"));
     }
 }
 
-static void check_listener(const struct side *side, const struct tls *own, const struct tls *judge)
+static void check_listener(const struct side *side, const struct tls *own, const struct tls *verifier)
 {
     struct arena *arena = &side->config->arena;
     const char *file = side->tls->cert_file;
     check_key_mode(side->tls->key_file);
-    check_certificate(side, file, own, judge, "serverAuth");
+    check_certificate(side, file, own, verifier, "serverAuth");
     for (size_t i = 0; i < side->advertised->count; i++) {
         const struct url *url = &side->advertised->items[i];
         const char *host = arena_printf(arena, "%.*s", (int)strcspn(url->host, "%"), url->host); /* no IPv6 zone */

@@ -1,10 +1,10 @@
 /* Selects the gRPC metadata that the proxy forwards. */
 #include "server/proxy/metadata.h"
 
-/* The metadata that members use. The first JUDGED_BY names decide whether a member accepts the call. */
+/* The metadata that members use. The first IDENTITY_COUNT names decide whether a member accepts the call. */
 static const char *const names[] = {"token",       "authorization", "hasleader", "client-api-version",
                                     "traceparent", "tracestate",    "baggage"};
-enum { JUDGED_BY = 3, ALL = sizeof names / sizeof names[0] };
+enum { IDENTITY_COUNT = 3, ALL = sizeof names / sizeof names[0] };
 _Static_assert(ALL < METADATA_MAX, "METADATA_MAX is too small");
 
 static size_t take_metadata(const struct call *call, size_t most, struct client_metadata *out)
@@ -34,5 +34,5 @@ size_t metadata_of(const struct call *call, struct client_metadata out[METADATA_
 
 size_t metadata_identity(const struct call *call, struct client_metadata out[METADATA_MAX])
 {
-    return take_metadata(call, JUDGED_BY, out);
+    return take_metadata(call, IDENTITY_COUNT, out);
 }

@@ -86,7 +86,7 @@ static void enter(struct upstream *t, struct watcher *w)
     t->count++;
 }
 
-static struct upstream *new_trunk(struct watches *all, struct kind *kind, struct watcher *w)
+static struct upstream *new_upstream(struct watches *all, struct kind *kind, struct watcher *w)
 {
     struct upstream *t = mem_zalloc(sizeof *t);
     *t = (struct upstream){.all = all, .kind = kind, .prev_kv = w->prev_kv, .timer.fire = on_time};
@@ -100,10 +100,10 @@ static struct upstream *new_trunk(struct watches *all, struct kind *kind, struct
 
 void upstream_begin(struct watcher *w, const Etcdserverpb__WatchCreateRequest *create)
 {
-    ask_member(new_trunk(w->viewer->all, kind_of(w->viewer, create), w));
+    ask_member(new_upstream(w->viewer->all, kind_of(w->viewer, create), w));
 }
 
-static void free_trunk(struct loop_later *later)
+static void free_upstream(struct loop_later *later)
 {
     struct upstream *t = container_of(later, struct upstream, freeing);
     arena_free(&t->received);
@@ -112,7 +112,7 @@ static void free_trunk(struct loop_later *later)
 }
 
 /* The struct is freed at the end of the event loop iteration, so callers may still use it. */
-static void close_trunk(struct upstream *t)
+static void close_upstream(struct upstream *t)
 {
     struct loop *loop = t->all->members->loop;
     t->closing = true;
@@ -127,7 +127,7 @@ static void close_trunk(struct upstream *t)
     if (t->far != NULL) {
         client_cancel(t->far);
     }
-    loop_later(loop, &t->freeing, free_trunk);
+    loop_later(loop, &t->freeing, free_upstream);
 }
 
 void upstream_leave(struct watcher *w)
@@ -135,7 +135,7 @@ void upstream_leave(struct watcher *w)
     struct upstream *t = w->upstream;
     list_remove(&w->among);
     if (--t->count == 0) {
-        close_trunk(t);
+        close_upstream(t);
     }
 }
 
@@ -146,9 +146,9 @@ static struct upstream *by_itself(struct watcher *w)
 {
     struct upstream *before = w->upstream;
     list_remove(&w->among);
-    struct upstream *own = new_trunk(before->all, before->kind, w);
+    struct upstream *own = new_upstream(before->all, before->kind, w);
     if (--before->count == 0) {
-        close_trunk(before);
+        close_upstream(before);
     }
     return own;
 }
@@ -176,7 +176,7 @@ static void join(struct upstream *t)
             asked = asked || w->asked;
         }
         t->count = 0;
-        close_trunk(t);
+        close_upstream(t);
         if (asked) {
             upstream_ask_progress(other);
         }

@@ -40,12 +40,12 @@ static bool may_try_again(struct audit_log *log)
     clock_gettime(CLOCK_REALTIME, &until);
     until.tv_sec += AGAIN_S;
     pthread_mutex_lock(&log->lock);
-    while (!log->ending && !log->anew && pthread_cond_timedwait(&log->more, &log->lock, &until) == 0) {
+    while (!log->ending && !log->reopen && pthread_cond_timedwait(&log->more, &log->lock, &until) == 0) {
     }
-    bool ending = log->ending, anew = log->anew;
-    log->anew = false;
+    bool ending = log->ending, reopen = log->reopen;
+    log->reopen = false;
     pthread_mutex_unlock(&log->lock);
-    if (anew) {
+    if (reopen) {
         audit_target_close(&log->target);
     }
     return !ending;
@@ -76,18 +76,18 @@ static void *run(void *arg)
     struct buffer lines = {0};
     pthread_mutex_lock(&log->lock);
     while (!log->ending || log->waiting.len > 0) {
-        if (log->waiting.len == 0 && !log->anew) {
+        if (log->waiting.len == 0 && !log->reopen) {
             pthread_cond_wait(&log->more, &log->lock);
             continue;
         }
         struct buffer taken = log->waiting;
-        bool anew = log->anew;
+        bool reopen = log->reopen;
         log->waiting = lines;
-        log->anew = false;
+        log->reopen = false;
         pthread_mutex_unlock(&log->lock);
         lines = taken;
         write_lines(log, buffer_bytes(&lines));
-        if (anew) { /* lines queued before the reopen request belong in the old file */
+        if (reopen) { /* lines queued before the reopen request belong in the old file */
             audit_target_close(&log->target);
         }
         lines.len = 0;
@@ -270,7 +270,7 @@ void audit_log_reopen(struct audit_log *log)
 {
     hand_over(log);
     pthread_mutex_lock(&log->lock);
-    log->anew = true;
+    log->reopen = true;
     pthread_cond_signal(&log->more);
     pthread_mutex_unlock(&log->lock);
 }

@@ -32,7 +32,7 @@ struct audit_log {
     pthread_mutex_t lock;
     pthread_cond_t more;
     struct buffer waiting; /* protected by `lock` */
-    bool anew, ending;
+    bool reopen, ending;
 };
 
 /* Logs the error and exits if the destination cannot be used. Does nothing without --audit-log. */

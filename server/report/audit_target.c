@@ -167,7 +167,7 @@ static int find_end(struct audit_target *t, struct stat *info)
 }
 
 /* Rotates: renames the file to NAME.1, replacing the previous one, and opens a new file. */
-static int begin_anew(struct audit_target *t)
+static int rotate(struct audit_target *t)
 {
     char before[4096];
     if (snprintf(before, sizeof before, "%s.1", t->name) >= (int)sizeof before) {
@@ -225,7 +225,7 @@ static int write_chunk(struct audit_target *t, struct bytes lines)
     uint64_t size = (uint64_t)info.st_size;
     lay_out_behind(t, lines, size);
     if (t->max_bytes > 0 && size > 0 && size + t->laid_out.len > t->max_bytes / 2) {
-        error = begin_anew(t);
+        error = rotate(t);
         size = 0;
         lay_out_behind(t, lines, size);
     }

@@ -185,7 +185,8 @@ static bool downgrading(struct config *c, const char *url)
 enum version { VERSION_UNKNOWN, VERSION_GOOD, VERSION_BAD };
 
 /* Checks the cluster version that a member reports, using the first of its URLs that responded. */
-static enum version judge(struct config *c, const struct kv_member *member, const struct ask_request *requests)
+static enum version check_member_version(struct config *c, const struct kv_member *member,
+                                         const struct ask_request *requests)
 {
     unsigned major, minor;
     for (size_t i = 0; i < member->peer_url_count; i++) {
@@ -240,7 +241,7 @@ static const char *check_versions(struct config *c, const struct survey *cluster
         if (member->id == id) {
             continue;
         }
-        enum version version = judge(c, member, requests);
+        enum version version = check_member_version(c, member, requests);
         requests += member->peer_url_count;
         if (version == VERSION_BAD) {
             log_warn("cluster version of remote member is not compatible", log_hex("remote-member-id", member->id));

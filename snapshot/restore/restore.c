@@ -170,7 +170,7 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes key, struct 
 
 /* --- finishing ---------------------------------------------------------------------------------------------------- */
 
-static int judge(struct snapshot_restore *r, const struct kv_validation_facts *facts)
+static int check_facts(struct snapshot_restore *r, const struct kv_validation_facts *facts)
 {
     uint64_t by = r->config.bump_revision;
     if (!r->seen[BACKEND_KEY] || !r->seen[BACKEND_META]) {
@@ -288,7 +288,7 @@ static int finish(struct snapshot_restore *r)
 {
     struct kv_validation_facts facts;
     kv_validation_facts(r->content, &facts);
-    int error = judge(r, &facts);
+    int error = check_facts(r, &facts);
     if (error == 0) {
         take_facts(r, &facts);
     }

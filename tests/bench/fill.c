@@ -76,7 +76,7 @@ static uint64_t commit_some(struct filling *f, size_t value_bytes)
 {
     struct arena arena = {0};
     struct backend_batch batch = {.ops = f->ops, .index = f->at.index, .term = f->at.term};
-    uint8_t tally_row[INDEX_DIGEST_ROW_SIZE];
+    uint8_t digest_row[INDEX_DIGEST_ROW_SIZE];
     uint64_t bytes = 0;
     while (bytes < BATCH_BYTES && batch.count < BATCH_ROWS) {
         const struct row *row = make_row(f, &arena, value_bytes);
@@ -86,7 +86,7 @@ static uint64_t commit_some(struct filling *f, size_t value_bytes)
                                                     .value = row_bytes(row)};
         bytes += row->len;
     }
-    f->ops[batch.count++] = index_digest_row(f->at.index, &f->digest, &(struct compaction_progress){0}, tally_row);
+    f->ops[batch.count++] = index_digest_row(f->at.index, &f->digest, &(struct compaction_progress){0}, digest_row);
     CHECK(backend_commit(f->backend, &batch) == 0);
     arena_free(&arena);
     return bytes;

@@ -61,7 +61,7 @@ static void fill(const char *path, uint64_t keys, size_t value_bytes, uint64_t v
     struct backend *backend = open_backend(path, NULL, false);
     struct backend_op *ops = mem_alloc((BATCH + 1) * sizeof *ops);
     struct index_digest all = {0};
-    uint8_t tally_row[INDEX_DIGEST_ROW_SIZE];
+    uint8_t digest_row[INDEX_DIGEST_ROW_SIZE];
     uint8_t *value = mem_zalloc(value_bytes);
     for (uint64_t i = 0; i < keys * versions;) {
         struct arena arena = {0};
@@ -75,7 +75,7 @@ static void fill(const char *path, uint64_t keys, size_t value_bytes, uint64_t v
             digest(&all, row, keys);
         }
         batch.index = i;
-        ops[batch.count++] = index_digest_row(i, &all, &(struct compaction_progress){0}, tally_row);
+        ops[batch.count++] = index_digest_row(i, &all, &(struct compaction_progress){0}, digest_row);
         CHECK(backend_commit(backend, &batch) == 0);
         arena_free(&arena);
     }

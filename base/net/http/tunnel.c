@@ -31,7 +31,7 @@ static void on_timer(struct loop_timer *timer)
 }
 
 /* Checks the proxy's response, once its head is complete. */
-static void judge(struct tunnel *t, size_t head_len)
+static void check_response(struct tunnel *t, size_t head_len)
 {
     struct arena arena = {0};
     struct http1_head head = {0};
@@ -65,7 +65,7 @@ static void hear(struct tunnel *t)
     t->answer.len += (size_t)n;
     size_t head_len = http1_head_length(buffer_bytes(&t->answer));
     if (head_len > 0) {
-        judge(t, head_len);
+        check_response(t, head_len);
     } else if (t->answer.len > HTTP1_HEAD_BYTES) {
         fail(t, "the CONNECT response is too long");
     }

@@ -198,7 +198,7 @@ static void begin_session(struct tls_connection *t)
 }
 
 /* Runs the checks that etcd makes after a successful handshake, in etcd's order. */
-static void judge(struct tls_connection *t)
+static void verify_peer(struct tls_connection *t)
 {
     const X509 *shown = t->diagnosis.shown;
     bool compare = shown != NULL && t->tls->options.match_address;
@@ -218,7 +218,7 @@ static void shake_hands(struct tls_step *step)
     ERR_clear_error();
     int result = SSL_do_handshake(t->ssl);
     if (result == 1) {
-        judge(t);
+        verify_peer(t);
     } else if (SSL_get_error(t->ssl, result) != SSL_ERROR_WANT_READ) {
         tls_explain(t->ssl, &t->diagnosis);
     }

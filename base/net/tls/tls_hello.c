@@ -51,7 +51,7 @@ bool tls_hello_versions(struct bytes extension, unsigned legacy, unsigned min, u
 }
 
 /* The ClientHello callback. It checks the versions before OpenSSL does, to fail with Go's error text. */
-static int judge(SSL *ssl, int *alert, void *arg)
+static int check_hello(SSL *ssl, int *alert, void *arg)
 {
     struct buffer offered = {0};
     const unsigned char *data = NULL;
@@ -90,6 +90,6 @@ static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *o
 
 void tls_hello_init(SSL_CTX *context, const struct tls_options *options)
 {
-    SSL_CTX_set_client_hello_cb(context, judge, NULL);
+    SSL_CTX_set_client_hello_cb(context, check_hello, NULL);
     SSL_CTX_set_alpn_select_cb(context, choose_protocol, (void *)(uintptr_t)options);
 }

@@ -50,9 +50,9 @@ bool tls_own_has_usage(const struct tls *tls)
            (XKU_ANYEKU | (tls->options.server ? XKU_SSL_SERVER : XKU_SSL_CLIENT));
 }
 
-const char *tls_own_chain_error(struct arena *arena, const struct tls *tls, const struct tls *judge)
+const char *tls_own_chain_error(struct arena *arena, const struct tls *tls, const struct tls *verifier)
 {
-    return verify(arena, tls, SSL_CTX_get_cert_store(judge->context));
+    return verify(arena, tls, SSL_CTX_get_cert_store(verifier->context));
 }
 
 const char *tls_own_host_error(struct arena *arena, const struct tls *tls, const char *host)
@@ -67,10 +67,10 @@ const char *tls_own_host_error(struct arena *arena, const struct tls *tls, const
     return text;
 }
 
-const char *tls_own_crl_error(struct arena *arena, const struct tls *tls, const struct tls *judge, bool *revoked)
+const char *tls_own_crl_error(struct arena *arena, const struct tls *tls, const struct tls *verifier, bool *revoked)
 {
-    struct tls_verify_result result = {.tls = judge, .shown = leaf_of(tls)};
-    SSL *session = SSL_new(judge->context);
+    struct tls_verify_result result = {.tls = verifier, .shown = leaf_of(tls)};
+    SSL *session = SSL_new(verifier->context);
     CHECK(session != NULL);
     const char *text = tls_not_revoked(session, &result) ? NULL : arena_printf(arena, "%s", result.failure);
     *revoked = result.kind == NET_FAILURE_CERTIFICATE;
@@ -79,9 +79,9 @@ const char *tls_own_crl_error(struct arena *arena, const struct tls *tls, const 
     return text;
 }
 
-bool tls_own_is_allowed(const struct tls *tls, const struct tls *judge)
+bool tls_own_is_allowed(const struct tls *tls, const struct tls *verifier)
 {
-    return tls_names_allowed(leaf_of(tls), &judge->options);
+    return tls_names_allowed(leaf_of(tls), &verifier->options);
 }
 
 static int fewer_days(int days, const X509 *certificate)
@@ -90,9 +90,9 @@ static int fewer_days(int days, const X509 *certificate)
     return ASN1_TIME_diff(&left, &seconds, NULL, X509_get0_notAfter(certificate)) == 1 && left < days ? left : days;
 }
 
-int tls_own_days_left(const struct tls *tls, const struct tls *judge)
+int tls_own_days_left(const struct tls *tls, const struct tls *verifier)
 {
-    X509_STORE_CTX *search = begin_search(tls, SSL_CTX_get_cert_store(judge->context));
+    X509_STORE_CTX *search = begin_search(tls, SSL_CTX_get_cert_store(verifier->context));
     const STACK_OF(X509) *chain = X509_STORE_CTX_get0_untrusted(search);
     X509 *last = leaf_of(tls), *root = NULL;
     int days = fewer_days(INT_MAX, last);

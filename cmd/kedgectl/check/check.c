@@ -175,7 +175,7 @@ bool check_interrupted(void)
     return interrupted;
 }
 
-static int judge(const struct load_result *r, unsigned rate)
+static int report_performance(const struct load_result *r, unsigned rate)
 {
     bool good = r->errors == NULL;
     print_errors(r);
@@ -221,7 +221,7 @@ static int run_perf(struct session *s, const struct model *model)
         printf("FAIL: Cleanup failed during key deletion: ERROR(%s)\n", error);
     }
     int status = check_tidy(s, deleted_at, stdout);
-    return status != 0 ? status : judge(&result, model->rate);
+    return status != 0 ? status : report_performance(&result, model->rate);
 }
 
 /* The common part of perf and datascale. `quote` surrounds the command in the error for a prefix that has keys. */

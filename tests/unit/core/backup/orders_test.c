@@ -18,9 +18,9 @@ static struct {
     struct arena arena;
 } follower;
 
-static void post(struct backup_host *host, enum backup_lane lane, struct backup_job *job)
+static void post(struct backup_host *host, enum backup_queue queue, struct backup_job *job)
 {
-    (void)host, (void)lane, (void)job;
+    (void)host, (void)queue, (void)job;
 }
 
 static uint64_t now_ms(struct backup_host *host)

@@ -83,7 +83,7 @@ static void destroy(struct log *l)
 }
 
 /* Reads a log whose segment was replaced, and sorts the outcome. */
-static enum class judge(struct log *l, int segment, struct bytes damaged, const char *what, uint64_t place) {
+static enum class check_damage(struct log *l, int segment, struct bytes damaged, const char *what, uint64_t place) {
     struct wal *w = NULL; struct wal_contents c; char *reason = NULL; enum class outcome;
     memory_fs_put(l->m, paths[0], buffer_bytes(&l->segments[0]));
     memory_fs_put(l->m, paths[1], buffer_bytes(&l->segments[1])); memory_fs_put(l->m, paths[segment], damaged);
@@ -150,7 +150,7 @@ static void test_every_flipped_bit(void **state)
             struct buffer damaged = {0};
             buffer_append(&damaged, l->segments[segment].data, l->segments[segment].len);
             l->segments[segment].data[bit / 8] ^= (uint8_t)(1 << bit % 8);
-            enum class c = judge(l, segment, buffer_bytes(&damaged), "flipped bit", bit);
+            enum class c = check_damage(l, segment, buffer_bytes(&damaged), "flipped bit", bit);
             (bit / 8 < end ? counts : in_zeroes)[c]++;
             buffer_free(&damaged);
         }
@@ -174,7 +174,7 @@ static void test_every_cut(void **state)
         size_t counts[CLASSES] = {0};
         size_t n = record_starts(&l->segments[segment], starts);
         for (size_t len = 0; len < starts[n]; len++) {
-            enum class c = judge(l, segment, bytes_of(l->segments[segment].data, len), "cut", len);
+            enum class c = check_damage(l, segment, bytes_of(l->segments[segment].data, len), "cut", len);
             counts[c]++;
             bool boundary = false;
             for (size_t i = 0; i < n; i++) {
@@ -203,7 +203,7 @@ static void test_every_zeroed_length_word(void **state)
             struct buffer damaged = {0};
             buffer_append(&damaged, l->segments[segment].data, l->segments[segment].len);
             memset(damaged.data + starts[i], 0, 8);
-            counts[judge(l, segment, buffer_bytes(&damaged), "zeroed length word", starts[i])]++;
+            counts[check_damage(l, segment, buffer_bytes(&damaged), "zeroed length word", starts[i])]++;
             buffer_free(&damaged);
         }
         print_message("segment %d, %zu records\n", segment, n);
@@ -334,7 +334,7 @@ static void test_stale_bytes_behind_the_end_are_cleared(void **state)
     buffer_append(&damaged, l->segments[1].data, l->segments[1].len);
     assert_true(damaged.len > starts[n] + 100);
     memset(damaged.data + starts[n] + 16, 0xee, damaged.len - starts[n] - 16);
-    assert_int_equal(judge(l, 1, buffer_bytes(&damaged), "stale bytes", starts[n]), UNCHANGED);
+    assert_int_equal(check_damage(l, 1, buffer_bytes(&damaged), "stale bytes", starts[n]), UNCHANGED);
     assert_true(bytes_equal(memory_fs_get(l->m, paths[1]), buffer_bytes(&l->segments[1])));
     buffer_free(&damaged);
 }

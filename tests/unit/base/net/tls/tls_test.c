@@ -264,7 +264,7 @@ static void test_whatever_is_said_arrives(void **state)
     }
 }
 
-static void serve_anew(struct fixture *f, const struct tls_options *options)
+static void serve_again(struct fixture *f, const struct tls_options *options)
 {
     char *why = NULL;
     hang_up(f);
@@ -305,7 +305,7 @@ static void test_all_kinds_of_keys_and_ciphers_are_spoken(void **state)
         server.min_version = server.max_version = all[i].version;
         server.suites = client.suites = &all[i].suite;
         server.suite_count = client.suite_count = all[i].suite != NULL;
-        serve_anew(f, &server);
+        serve_again(f, &server);
         call(f, &client, "localhost");
         send_bytes(f, 1000);
         if (!through(f, 1000)) {

@@ -98,7 +98,7 @@ static void flip(struct fixture *f, struct digest *t, size_t offset, unsigned bi
     }
 }
 
-static void print_tally(const char *what, const struct digest *t)
+static void print_counts(const char *what, const struct digest *t)
 {
     printf("%s: harmless %u; refused", what, t->harmless);
     for (unsigned i = 0; i < LMDB_CHECK_CLASSES; i++) {
@@ -119,7 +119,7 @@ static void test_every_bit_of_a_meta_page_that_matters_is_noticed(void **state)
                 flip(f, &t, page * PAGE + i, bit);
             }
         }
-        print_tally(page == 0 ? "meta page 0" : "meta page 1", &t);
+        print_counts(page == 0 ? "meta page 0" : "meta page 1", &t);
         assert_true(t.refused[LMDB_CHECK_META] > 100);
     }
 }
@@ -175,7 +175,7 @@ static void test_every_bit_of_each_page_head_and_slot_is_refused_or_harmless(voi
             flip(f, &t, page * PAGE + i, (unsigned)(i * 7 + page + 3) % 8);
         }
     }
-    print_tally("page heads", &t);
+    print_counts("page heads", &t);
     assert_true(t.refused[LMDB_CHECK_PAGE] > 0);
 }
 
@@ -189,7 +189,7 @@ static void test_random_flips_are_refused_or_harmless(void **state)
     for (int i = flips == NULL ? 4000 : atoi(flips); i > 0; i--) {
         flip(f, &t, random_below(&random, f->contents.len), (unsigned)random_below(&random, 8));
     }
-    print_tally("random flips", &t);
+    print_counts("random flips", &t);
     assert_true(t.refused[LMDB_CHECK_ROW] > 0);
 }
 
