@@ -23,14 +23,4 @@ const char *canary_name(enum canary canary)
     name[i] = '\0';
     return name;
 }
-
-const char *canary_text(enum canary canary)
-{
-    static const char *const texts[] = {
-#define CANARY_STRING(name, text) text,
-        "no planted bug", CANARIES(CANARY_STRING)
-#undef CANARY_STRING
-    };
-    return texts[canary];
-}
 #endif

@@ -72,7 +72,6 @@ enum canary { CANARY_NONE, CANARIES(CANARY_NUMBER) CANARY_COUNT };
 
 extern enum canary canary_planted;
 const char *canary_name(enum canary canary); /* "answer-before-sync" */
-const char *canary_text(enum canary canary);
 #define CANARY(name) (canary_planted == CANARY_##name)
 
 #else
