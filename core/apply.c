@@ -15,7 +15,7 @@ struct headed_response {
     Etcdserverpb__ResponseHeader *header;
 };
 
-/* On a full disk nothing leaves pending. When a quorum lacks room nothing large is admitted either: what is committed
+/* On a full disk nothing leaves pending. When a quorum lacks space nothing large is admitted either: what is committed
  * then is applied all the same, or linearizable reads and the alarm's own entry would wait for space.
  *
  * After the cluster version has become too new, the host exits. Until then, no entry may be skipped as unknown. */

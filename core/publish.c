@@ -119,7 +119,8 @@ void publish_slice(struct core *core)
     if (core->stopping || core->leader == RAFT_NONE) {
         return;
     }
-    /* repair_lost_log.c relies on a founding member not being known as started. */
+    /* A founding member does not publish yet. If a peer knows its client URLs anyway, they come from an earlier data
+     * directory, which is how core/repair/repair_lost_log.c detects a second bootstrap. */
     if (needs_publishing(core) && !core->repair.log.founding && fence_caught_up(core) && !core->publish.own.in_flight &&
         core->now_ms >= core->publish.own.retry_ms) {
         publish(core);

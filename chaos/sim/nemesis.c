@@ -8,7 +8,7 @@
 
 #define MOST_LATENCY_MS 2
 #define HEAL_WITHIN_MS (6 * SIM_ELECTION_MS)
-#define SPACE_WITHIN_MS (15 * SIM_ELECTION_MS) /* elections, the others' room counted, alarms taken back */
+#define SPACE_WITHIN_MS (15 * SIM_ELECTION_MS) /* elections, the others' space counted, alarms taken back */
 
 static const enum sim_fault KINDS[] = {
     SIM_KILL, SIM_ALL_DOWN, SIM_PAUSE,    SIM_STALL,     SIM_DRIFT,  SIM_ISOLATE,   SIM_SPLIT, SIM_ONE_WAY,
@@ -265,7 +265,7 @@ static void end_faults(struct sim *s)
     }
 }
 
-/* So many disks stay full that those with room are still a majority. */
+/* So many disks stay full that those with free space are still a majority. */
 static bool leave_some_full(struct sim *s)
 {
     const struct sim_member *leader = sim_leader(s);

@@ -1,6 +1,7 @@
-/* Requests to another member's peer port: keepalives and questions for leases, promotions, versions (core_env.peer_call
- * on one side, what grpc/http/peer_endpoints.c answers on the other). Way there, work, way back, each late by a while; a
- * cut link, a crash on either side or time running out ends one at any point, and nobody knows how far it got. */
+/* Requests to another member's peer port: lease keepalives and TTL queries, promotions, versions (core_env.peer_call on
+ * one side, what grpc/http/peer_endpoints.c answers on the other). The request, its handling and the response are each
+ * delayed. A cut link, a crash on either side or a timeout can abort a call at any point, and the caller does not learn
+ * how far it got. */
 #include "base/error.h"
 #include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"

@@ -89,7 +89,7 @@ struct sim_watch {
     bool single, from_key, prev_kv, progress;
     int64_t resume; /* the next start_revision; 0 = never created */
     bool alive, created;
-    /* judged: */
+    /* checked: */
     int64_t position; /* sees changes from here on */
     size_t next;      /* in the model's changes */
 };
@@ -253,7 +253,7 @@ uint64_t sim_between(struct sim *s, uint64_t from, uint64_t to); /* both include
 /* run.c */
 struct sim *sim_new(const struct sim_config *config, struct sim_result *result);
 void sim_free(struct sim *s);
-void sim_print_state(struct sim *s); /* where everybody stands, if the story is told */
+void sim_print_state(struct sim *s); /* prints each member's state, with --verbose */
 /* Lets time pass until `until`, or until `enough` says so (then true). */
 bool sim_pass(struct sim *s, uint64_t until, bool (*enough)(struct sim *s));
 void sim_must(struct sim *s, bool (*enough)(struct sim *s), uint64_t within_ms, const char *failure);
@@ -319,7 +319,7 @@ void sim_nemesis_life(struct sim_member *m);            /* plans the end of a li
 void sim_nemesis_fill(struct sim_member *m, bool full); /* its disk, or makes space */
 void sim_nemesis_imaged(struct sim_member *m);          /* an image has arrived there */
 void sim_nemesis_healed(struct sim *s);                 /* something was committed since calm began */
-void sim_nemesis_end(struct sim *s);                    /* all is mended, until sim_nemesis_resume */
+void sim_nemesis_end(struct sim *s);                    /* ends all faults, until sim_nemesis_resume */
 void sim_nemesis_resume(struct sim *s);                 /* a storm begins */
 
 /* reshape.c */

@@ -2,7 +2,7 @@
  * (orders.c), takes backups (run.c) and archives the WAL (archiver.c). Like the core, it never asks the operating
  * system for anything. Its host gives it the time and runs its jobs, so the server and the simulator run the same code.
  *
- * All access to the destination runs as jobs on the host's queues (job queues). A destination that hangs blocks one queue
+ * All access to the destination runs as jobs on the host's queues. A destination that hangs blocks one queue
  * and nothing else: the member declines further backups, and another member takes over.
  *
  * Thread: the core's, unless noted. */
@@ -15,7 +15,7 @@
 #include "snapshot/backup/backup_coordinator.h"
 #include "snapshot/backup/backup_policy.h"
 
-/* A queue is a queue whose jobs run in order. Each queue has its own backup_target. */
+/* The jobs of a queue run in order. Each queue has its own backup_target. */
 enum backup_queue { BACKUP_QUEUE_WRITE, BACKUP_QUEUE_READ, BACKUP_QUEUE_ARCHIVE, BACKUP_QUEUES };
 
 struct backup_job {

@@ -44,7 +44,7 @@ struct archiver {
     uint64_t barrier_until_ms;    /* 0 = no round waits for the barrier */
     int64_t barrier_s, current_s; /* the start of this barrier, and of the last one that passed */
 
-    /* The queue owns these while the job runs. */
+    /* The job owns these while it runs. */
     struct backup_job job;
     struct backup_archive work;
     struct moments moments;

@@ -25,7 +25,7 @@ enum phase {
     PHASE_SURVEY,  /* list this lineage's files in the destination */
     PHASE_BARRIER, /* catch up with the cluster, then compare the WAL with those files */
     PHASE_FORK,    /* the histories differ: wait for a new lineage, then start over */
-    PHASE_COPY,    /* the core's worker produces snapshot chunks, and the queue writes them */
+    PHASE_COPY,    /* the core's worker produces snapshot chunks, and jobs write them */
     PHASE_VERIFY,  /* the snapshot is synced and read back */
     PHASE_PERMIT,  /* wait for the leader to renew the permit */
     PHASE_COMMIT,  /* the snapshot gets its name and its manifest */
@@ -42,7 +42,7 @@ struct backup_run {
     bool ended; /* success or failure has been reported */
     uint64_t started_ms, permit_until_ms;
 
-    /* The queue owns these while a job runs. */
+    /* A job owns these while it runs. */
     struct backup_job job;
     struct backup_writer writer;
     struct snapshot_chunk chunk;
@@ -202,7 +202,7 @@ void run_free(struct backup_run *run)
     free(run);
 }
 
-/* Frees the run once neither the queue nor the worker uses it. */
+/* Frees the run once neither a job nor the worker uses it. */
 static void free_if_unused(struct backup_run *run)
 {
     struct backup_agent *agent = run->agent;

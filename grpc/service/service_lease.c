@@ -46,7 +46,7 @@ static void allowed(struct core_request *barrier, int error, ProtobufCMessage *r
     }
 }
 
-static void query_cancelled(struct call *call, int reason)
+static void barrier_cancelled(struct call *call, int reason)
 {
     (void)reason;
     struct lease_call *lease = call->state;
@@ -56,7 +56,7 @@ static void query_cancelled(struct call *call, int reason)
 static void ask(struct services *services, struct call *call, const ProtobufCMessage *request,
                 void (*answer)(struct lease_call *lease))
 {
-    static const struct call_handler handler = {.on_cancel = query_cancelled};
+    static const struct call_handler handler = {.on_cancel = barrier_cancelled};
     struct lease_call *lease = arena_zalloc(&call->arena, sizeof *lease);
     *lease = (struct lease_call){.call = call, .services = services, .request = request, .answer = answer};
     lease->barrier.done = allowed;

@@ -1,6 +1,6 @@
 /* Where a member's database came from. A copy of a wrong database is wrong too, so only an independent database counts
- * as evidence against another member's (core/repair/repair_evidence.c). The backend keeps this in the table `kedge`, which no
- * hash or snapshot includes. It is local, not replicated. */
+ * as evidence against another member's (core/repair/repair_evidence.c). The backend keeps this in the table `kedge`,
+ * which no hash or snapshot includes. It is local, not replicated. */
 #ifndef KV_CLUSTER_PROVENANCE_H
 #define KV_CLUSTER_PROVENANCE_H
 

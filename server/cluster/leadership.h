@@ -5,15 +5,13 @@
 
 #include "server/cluster/peers.h"
 
+enum leadership_disk { DISK_HAS_SPACE, DISK_FULL_DEGRADED, DISK_FULL_NEEDED };
+
 struct leadership {
     struct peers *peers;
     uint64_t leader, term; /* as last logged */
     enum raft_role role;
-    enum leadership_disk {
-        DISK_HAS_SPACE,
-        DISK_FULL_DEGRADED,
-        DISK_FULL_NEEDED
-    } disk;                                    /* state of this member's disk */
+    enum leadership_disk disk;                 /* state of this member's disk */
     uint64_t transfers_begun, transfers_ended; /* priority_status counters, as last logged */
     /* the leadership transfer at shutdown */
     struct core_request request;

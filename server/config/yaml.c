@@ -57,7 +57,7 @@ static bool next(struct parsing *p, yaml_event_type_t end)
     return p->error == NULL && p->event.type != end;
 }
 
-static bool count(struct parsing *p, size_t nodes, size_t bytes, size_t depth)
+static bool add_within_limits(struct parsing *p, size_t nodes, size_t bytes, size_t depth)
 {
     p->nodes += nodes;
     p->bytes += bytes;
@@ -203,7 +203,7 @@ static void read_scalar(struct parsing *p, struct yaml_value *value, size_t dept
 {
     const char *tag = (const char *)p->event.data.scalar.tag;
     struct bytes text = bytes_of(p->event.data.scalar.value, p->event.data.scalar.length);
-    if (count(p, 1, text.len + (tag == NULL ? 0 : strlen(tag)), depth) &&
+    if (add_within_limits(p, 1, text.len + (tag == NULL ? 0 : strlen(tag)), depth) &&
         !yaml_scalar(p->arena, text, tag, p->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE, value)) {
         fail(p, arena_printf(p->arena, "cannot decode the value as a !!%s", tag + strlen(YAML_STANDARD_TAG)));
     }
@@ -219,7 +219,7 @@ static struct yaml_value *read_alias(struct parsing *p, size_t depth)
         fail(p, "unknown anchor referenced (quote a string that starts with *)");
     } else if (!anchor->complete) {
         fail(p, "anchor value contains itself");
-    } else if (count(p, anchor->nodes, anchor->bytes, depth + anchor->height)) {
+    } else if (add_within_limits(p, anchor->nodes, anchor->bytes, depth + anchor->height)) {
         anchor->value->aliased = true;
         return anchor->value;
     }
@@ -242,7 +242,7 @@ static struct yaml_value *read_value(struct parsing *p, size_t depth)
     p->deepest = depth;
     if (scalar) {
         read_scalar(p, value, depth);
-    } else if (count(p, 1, 0, depth + 1) && !list) {
+    } else if (add_within_limits(p, 1, 0, depth + 1) && !list) {
         read_map(p, value, depth + 1);
     }
     while (list && next(p, YAML_SEQUENCE_END_EVENT)) {

@@ -22,7 +22,7 @@ struct peer_download {
     uint64_t begun_ms, logged_ms;
 };
 
-/* Sends the request. Afterwards question->failure is NULL if the file is verified and durable. Otherwise no file is left. */
+/* Sends the request. Afterwards request->failure is NULL if the file is verified and durable. Otherwise no file is left. */
 void peer_download_run(struct peer_download *download, struct ask_request *request);
 
 #endif

@@ -56,7 +56,7 @@ struct backup_content {
 };
 void backup_content_free(struct backup_content *content);
 
-/* Names and writes a segment, encrypted if the store has recipients. room: a reusable buffer for the compressed
+/* Names and writes a segment, encrypted if the store has recipients. scratch: a reusable buffer for the compressed
  * data; the caller frees it. */
 int backup_segment_put(struct backup_store *store, struct backup_segment *segment, const struct backup_content *content,
                        struct buffer *scratch);

@@ -143,7 +143,7 @@ int main(int argc, char **argv)
     int over[2];
     struct side side = {.wanted = connections};
     struct listener listener = {.on_accept = on_accept, .owner = &side};
-    CHECK(argc > 1, "usage: handshake FOLDER [CONNECTIONS [OF THEM AT A TIME]]");
+    CHECK(argc > 1, "usage: handshake DIRECTORY [CONNECTIONS [OF THEM AT A TIME]]");
     CHECK(loop_init(&side.loop) == 0 && pipe(over) == 0);
     CHECK(listener_open(&listener, &side.loop, "127.0.0.1", 0, reason, sizeof reason) == 0, "%s", reason);
     pid_t clients = fork();

@@ -32,7 +32,7 @@ Etcdserverpb__PutRequest *kv_run_random_put(struct kv_run *r);
 Etcdserverpb__DeleteRangeRequest *kv_run_random_delete(struct kv_run *r);
 Etcdserverpb__TxnRequest *kv_run_random_txn(struct kv_run *r, unsigned depth);
 
-/* --- kv_run_judge.c: what the model answers; expect_… compare, model_… change it as the state machine has been ---- */
+/* --- kv_run_model.c: what the model answers; expect_… compare, model_… change it as the state machine has been ---- */
 
 size_t kv_run_model_range(struct kv_run *r, const Etcdserverpb__RangeRequest *q, int64_t now,
                           const struct model_row **rows, int64_t *count, bool *more);

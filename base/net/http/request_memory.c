@@ -26,7 +26,7 @@ static uint64_t now_ms(const struct memory_share *share)
     return loop_now_ms(share->memory->loop);
 }
 
-static void settle_soon(struct request_memory *memory)
+static void process_soon(struct request_memory *memory)
 {
     loop_timer_set(memory->loop, &memory->timer, loop_now_ms(memory->loop));
     loop_again(memory->loop);
@@ -63,7 +63,7 @@ static bool ask(struct memory_share *share, struct memory_claim *claim, size_t b
     claim->due_ms = now_ms(share) + WAIT_MS;
     list_push_back(&share->waiters, &claim->node);
     if (first) {
-        settle_soon(share->memory);
+        process_soon(share->memory);
     }
     return false;
 }
@@ -74,7 +74,7 @@ static void resize(struct memory_claim *claim, size_t bytes)
     share->used = share->used - claim_held(claim) + bytes;
     claim->bytes = bytes;
     if (!list_empty(&share->waiters)) {
-        settle_soon(share->memory);
+        process_soon(share->memory);
     }
 }
 
@@ -113,7 +113,7 @@ void claim_buffered(struct request_memory *memory, struct memory_claim *claim, s
         resize(claim, bytes);
     }
     if (share->used > share->limit) {
-        settle_soon(memory);
+        process_soon(memory);
     }
 }
 
@@ -190,7 +190,7 @@ static bool revoke_claim(struct memory_claim *claim)
 }
 
 /* Grants or revokes one claim. False: there is nothing to do for now. */
-static bool settle_one(struct memory_share *share)
+static bool process_claim(struct memory_share *share)
 {
     if (share == &share->memory->shares[SHARE_BUFFERED]) {
         return share->used > share->limit && revoke_claim(list_first(&share->holders, struct memory_claim, node));
@@ -208,21 +208,21 @@ static bool settle_one(struct memory_share *share)
     return true;
 }
 
-static void settle(struct loop_timer *timer)
+static void process_claims(struct loop_timer *timer)
 {
     struct request_memory *memory = container_of(timer, struct request_memory, timer);
     struct loop *loop = memory->loop;
-    bool late = false, waiters = false;
+    bool work_left = false, waiters = false;
     uint64_t gap_ms = loop_now_ms(loop) - memory->checked_ms;
     memory->checked_ms = loop_now_ms(loop);
     for (size_t i = 0; i < SHARE_KINDS; i++) {
         if (gap_ms > RECHECK_MS && i != SHARE_BUFFERED) {
             forgive_gap(&memory->shares[i], gap_ms - RECHECK_MS);
         }
-        while (settle_one(&memory->shares[i])) {
+        while (process_claim(&memory->shares[i])) {
             /* Buffered bytes keep arriving, so their excess cannot be left for later. */
             if (i != SHARE_BUFFERED && loop_late(loop, LOOP_WORK_NS)) {
-                late = true;
+                work_left = true;
                 break;
             }
         }
@@ -231,17 +231,17 @@ static void settle(struct loop_timer *timer)
         const struct memory_share *share = &memory->shares[i];
         if (!list_empty(&share->waiters)) {
             waiters = true;
-            late = late || fits(share, list_first(&share->waiters, struct memory_claim, node)->bytes);
+            work_left = work_left || fits(share, list_first(&share->waiters, struct memory_claim, node)->bytes);
         }
     }
     if (waiters) {
-        loop_timer_set(loop, timer, loop_now_ms(loop) + (late ? 1 : RECHECK_MS));
+        loop_timer_set(loop, timer, loop_now_ms(loop) + (work_left ? 1 : RECHECK_MS));
     }
 }
 
 void request_memory_init(struct request_memory *memory, struct loop *loop)
 {
-    *memory = (struct request_memory){.loop = loop, .timer.fire = settle};
+    *memory = (struct request_memory){.loop = loop, .timer.fire = process_claims};
     for (size_t i = 0; i < SHARE_KINDS; i++) {
         struct memory_share *share = &memory->shares[i];
         share->memory = memory;

@@ -16,7 +16,8 @@ const char *tls_own_host_error(struct arena *arena, const struct tls *tls, const
 const char *tls_own_crl_error(struct arena *arena, const struct tls *tls, const struct tls *verifier, bool *revoked);
 /* Returns true if the certificate matches the common names or host names that `verifier` allows. */
 bool tls_own_is_allowed(const struct tls *tls, const struct tls *verifier);
-/* Days until the first expiry among the certificate and its issuers, from its own file and the CA file of `verifier`. */
+/* Days until the first expiry among the certificate and its issuers, from its own file and the CA file of
+ * `verifier`. */
 int tls_own_days_left(const struct tls *tls, const struct tls *verifier);
 
 #endif

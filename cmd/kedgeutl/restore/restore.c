@@ -1,5 +1,5 @@
-/* kedgeutl snapshot restore: the command line for snapshot/restore/restore.h, with etcdutl's flags, errors and log messages
- * (etcdutl.tsv, output.tsv). */
+/* kedgeutl snapshot restore: the command line for snapshot/restore/restore.h, with etcdutl's flags, errors and log
+ * messages (etcdutl.tsv, output.tsv). */
 #include "snapshot/restore/restore.h"
 #include "base/error.h"
 #include "base/os/clock.h"

@@ -1,4 +1,4 @@
-/* Hash comparisons in a running cluster (core/repair/repair.h): evidence, the source of a repair, and rebuilt databases. */
+/* Hash comparisons in a running cluster (core/repair/): evidence, the source of a repair, and rebuilt databases. */
 /* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/unit/core/repair/repair_cluster.h"
 
