@@ -6,7 +6,7 @@ import os
 import subprocess
 import time
 
-from harness import tally
+from harness import scope, tally
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BIN = os.path.abspath(os.environ.get("KEDGE_BIN", os.path.join(ROOT, "build")))
@@ -30,9 +30,13 @@ def environment(**more):
 
 
 def begin(program, *arguments, **how):
-    """A process that goes on. how: as Popen's, text from pipes without it."""
+    """A process that goes on, at most until the test ends. how: as Popen's, text from pipes without it."""
     how = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True, "env": environment()} | how
-    return subprocess.Popen([program, *arguments], **how)
+    process = subprocess.Popen([program, *arguments], **how)
+    if scope.active:
+        scope.active[-1].callback(process.wait)
+        scope.active[-1].callback(process.kill)
+    return process
 
 
 def ended(process, timeout=60):

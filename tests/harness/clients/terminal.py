@@ -22,7 +22,7 @@ class Terminal:
         self.resize(80, 24)
         self.process = programs.begin(*command, **{"stdin": device, "stdout": device, "stderr": device} | how)
         os.close(device)
-        scope.active[-1].callback(self._close)
+        scope.active[-1].callback(os.close, self.fd)
 
     def resize(self, columns, lines):
         """Also forgets what has been read."""
@@ -58,8 +58,3 @@ class Terminal:
 
         check(until(exited, seconds), f"the program still runs: {self.read()[-3000:]!r}")
         return self.process.returncode
-
-    def _close(self):
-        self.process.kill()
-        self.process.wait()
-        os.close(self.fd)
