@@ -81,6 +81,7 @@ func (s *Server) Start(ctx context.Context, nodes []*cluster.Node, flags ...stri
 	defer cancel()
 	for s.Call(ctx, http.MethodGet, "/readyz", "", nil) != nil || s.Call(ctx, http.MethodPost, ConfigMaps, `{"metadata":{"generateName":"c"}}`, nil) != nil {
 		if s.process.Gone() != "" || ctx.Err() != nil {
+			s.process.AllowExit("exit status 1") // the caller gets the error, and may try again
 			return fmt.Errorf("kube-apiserver is not ready:\n%s", member.LastWords(s.log))
 		}
 		time.Sleep(250 * time.Millisecond)

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"kedge/tests/interop/cluster"
+	"kedge/tests/interop/member"
 )
 
 // TestUsersAndRolesAreKept has an etcd that leads two others, one of them the
@@ -22,7 +23,7 @@ func TestUsersAndRolesAreKept(t *testing.T) {
 	own, etcd := program(t, *serverFlag), program(t, *referenceFlag)
 	ctx, cancel := context.WithTimeout(context.Background(), scenarioLimit)
 	defer cancel()
-	c, err := cluster.New(ctx, cluster.Options{Parent: t.TempDir(), Programs: []string{own, etcd, etcd}})
+	c, err := cluster.New(ctx, cluster.Options{Parent: member.TempDir(t), Programs: []string{own, etcd, etcd}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -94,7 +94,7 @@ type server struct {
 	cluster  *cluster.Cluster // nil: one member
 	members  []*cluster.Node
 	turn     int
-	gone     func() string // how a process ended, "" if none did
+	folder   string
 	close    func()
 }
 
@@ -115,12 +115,7 @@ func one(ctx context.Context, folder, name, command string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &server{Endpoint: m.Endpoint, close: m.Close, gone: func() string {
-		if state := m.Gone(); state != "" {
-			return state + "\n" + m.LastWords()
-		}
-		return ""
-	}}, nil
+	return &server{Endpoint: m.Endpoint, close: m.Close}, nil
 }
 
 func three(ctx context.Context, folder, name, command string) (*server, error) {
@@ -136,12 +131,7 @@ func three(ctx context.Context, folder, name, command string) (*server, error) {
 		c.Close()
 		return nil, err
 	}
-	return &server{Endpoint: c.Follower(leader).Client, cluster: c, members: c.Nodes(), close: c.Close, gone: func() string {
-		if err := c.Dead(); err != nil {
-			return err.Error()
-		}
-		return ""
-	}}, nil
+	return &server{Endpoint: c.Follower(leader).Client, cluster: c, members: c.Nodes(), close: c.Close}, nil
 }
 
 // settled waits until the members have agreed on the storage's version, which
@@ -176,7 +166,7 @@ func onBoth(t *testing.T, scenario func(ctx context.Context, m *server, told *tr
 func compare(t *testing.T, start func(ctx context.Context, folder, name, command string) (*server, error),
 	masks []mask, scenario func(ctx context.Context, m *server, told *transcript) error) {
 	t.Helper()
-	folder := t.TempDir()
+	folder := member.TempDir(t)
 	commands := [2]string{program(t, *serverFlag), program(t, *referenceFlag)}
 	var told [2]transcript
 	var failed [2]error
@@ -191,11 +181,8 @@ func compare(t *testing.T, start func(ctx context.Context, folder, name, command
 				return
 			}
 			defer m.close()
-			if failed[i] = scenario(ctx, m, &told[i]); failed[i] != nil {
-				if state := m.gone(); state != "" {
-					failed[i] = fmt.Errorf("%w; the server ended: %s", failed[i], state)
-				}
-			}
+			m.folder = folder
+			failed[i] = scenario(ctx, m, &told[i])
 		})
 	}
 	group.Wait()

@@ -52,7 +52,7 @@ func (s *shell) run(line string, input string) string {
 	c.Stdin = strings.NewReader(input)
 	var out, diagnostics bytes.Buffer
 	c.Stdout, c.Stderr = &out, &diagnostics
-	err := c.Run()
+	err := member.RunCommand(s.ctx, s.server.folder, c)
 	code := 0
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {

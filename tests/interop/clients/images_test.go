@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"kedge/tests/interop/cluster"
+	"kedge/tests/interop/member"
 )
 
 // TestImagesGoBothWays has a member be away for longer than the leader's log
@@ -31,7 +32,7 @@ func TestImagesGoBothWays(t *testing.T) {
 		t.Run(way.name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(context.Background(), scenarioLimit)
 			defer cancel()
-			c, err := cluster.New(ctx, cluster.Options{Parent: t.TempDir(), Programs: way.programs,
+			c, err := cluster.New(ctx, cluster.Options{Parent: member.TempDir(t), Programs: way.programs,
 				Flags: []string{"--snapshot-count=10", "--snapshot-catchup-entries=1", "--max-wals=1"}})
 			if err != nil {
 				t.Fatal(err)

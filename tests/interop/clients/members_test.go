@@ -90,7 +90,7 @@ func TestEtcdctlMembers(t *testing.T) {
 		gone := c.Follower(follower)
 		s.names[id(gone)] = "gone"
 		s.at(follower, "member remove {gone}") // the one that goes may answer, or be gone: etcd does either
-		if err := gone.WaitEnd(20 * time.Second); err != nil {
+		if err := gone.WaitEnd("exit status 0", 20*time.Second); err != nil {
 			return fmt.Errorf("the removed member: %w", err)
 		}
 		m.members = slices.DeleteFunc(append(m.members, joining), func(n *cluster.Node) bool { return n == gone })

@@ -10,7 +10,6 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -83,13 +82,12 @@ func (s *snapshots) restoredEtcd(path string) (status, *grpc.ClientConn) {
 		s.t.Fatal(err)
 	}
 	url := fmt.Sprintf("http://127.0.0.1:%d", client)
-	p, err := member.StartProcess(path+".log", append(strings.Fields(program(s.t, *referenceFlag)), "--data-dir="+data,
+	_, err = member.StartProcess(path+".log", append(strings.Fields(program(s.t, *referenceFlag)), "--data-dir="+data,
 		"--listen-client-urls="+url, "--advertise-client-urls="+url, "--listen-peer-urls=http://127.0.0.1:"+fmt.Sprint(peer),
 		"--initial-advertise-peer-urls=http://localhost:2380", "--initial-cluster=default=http://localhost:2380"))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.t.Cleanup(func() { p.Stop(syscall.SIGKILL) })
 	return told, dial(s.t, strings.TrimPrefix(url, "http://"))
 }
 

@@ -50,12 +50,13 @@ func newEmpty(t *testing.T, limit time.Duration, flags ...string) *snapshots {
 	own := program(t, *serverFlag)
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	t.Cleanup(cancel)
-	m, err := member.New(t.TempDir(), "kedge", strings.Join(append([]string{own}, flags...), " "))
+	folder := member.TempDir(t)
+	m, err := member.New(folder, "kedge", strings.Join(append([]string{own}, flags...), " "))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(m.Close)
-	s := &snapshots{t: t, ctx: ctx, server: m, folder: t.TempDir(), conn: dial(t, m.Endpoint)}
+	s := &snapshots{t: t, ctx: ctx, server: m, folder: folder, conn: dial(t, m.Endpoint)}
 	s.programs(own)
 	return s
 }
@@ -102,7 +103,7 @@ func (s *snapshots) fill() {
 }
 
 func (s *snapshots) run(name string, arguments ...string) (string, error) {
-	return member.Run(s.ctx, name, arguments...)
+	return member.Run(s.ctx, s.folder, name, arguments...)
 }
 
 func (s *snapshots) must(name string, arguments ...string) string {
@@ -190,7 +191,7 @@ func TestSnapshotsAreBboltFiles(t *testing.T) {
 		s.sameStatus(path)
 	}
 	// The other way round: what etcd's tools say of an etcd's snapshot, kedgeutl says too.
-	m, err := member.New(t.TempDir(), "etcd", program(t, *referenceFlag))
+	m, err := member.New(member.TempDir(t), "etcd", program(t, *referenceFlag))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -291,7 +292,6 @@ func TestEtcdStartsFromASnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer p.Stop(syscall.SIGKILL)
 	conn := dial(t, strings.TrimPrefix(clientURL, "http://"))
 	kv, maintenance := pb.NewKVClient(conn), pb.NewMaintenanceClient(conn)
 	own, err := pb.NewMaintenanceClient(s.conn).HashKV(s.ctx, &pb.HashKVRequest{})

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"os"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -161,7 +160,7 @@ func (c *Cluster) Remove(ctx context.Context, n *Node) error {
 	if err != nil {
 		return fmt.Errorf("%s (%x): %w", n, id, err)
 	}
-	if err := n.WaitEnd(30 * time.Second); err != nil {
+	if err := n.WaitEnd("exit status 0", 30*time.Second); err != nil {
 		n.close(c.keep)
 		return fmt.Errorf("removed, but %w", err)
 	}
@@ -179,10 +178,4 @@ func (c *Cluster) Replace(ctx context.Context, old *Node, program string) (*Node
 		return nil, err
 	}
 	return n, c.Remove(ctx, old)
-}
-
-// Wipe is a disk that was lost: the member is stopped and its data is gone.
-func (n *Node) Wipe() error {
-	n.Kill()
-	return os.RemoveAll(n.Data())
 }

@@ -26,7 +26,8 @@ type Options struct {
 	Flags    []string // for each member
 	Network  *Network // nil: everything on loopback
 	Relay    *Relay   // nil: members reach each other directly
-	Keep     bool     // the folders stay
+	Keep     bool     // Close leaves the data
+	Seed     uint64   // of Any and Follower
 	TLS      bool     // mutual TLS on both ports; only on loopback
 
 	// Prepare, if set, is called for each of the first members before any of them starts.
@@ -48,6 +49,9 @@ type Cluster struct {
 	nodes   []*Node
 	made    int // names are never used twice
 	changed []func([]*Node)
+
+	// Separate sources, so that the timing of the clients' calls to Any does not change the victims.
+	forAny, forFollower rand.PCG
 }
 
 // New starts a new cluster and waits until each member serves.
@@ -68,6 +72,8 @@ func begin(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{home: home, flags: o.Flags, network: o.Network, relay: o.Relay, keep: o.Keep}
+	c.forAny.Seed(o.Seed, 2)
+	c.forFollower.Seed(o.Seed, 3)
 	if o.TLS {
 		if err := c.enableTLS(); err != nil {
 			c.Close()
@@ -98,6 +104,11 @@ func begin(ctx context.Context, o Options) (*Cluster, error) {
 		}
 	}
 	if err := c.WaitReady(ctx); err != nil {
+		for _, n := range nodes {
+			if n.Count("address already in use") > 0 {
+				n.AllowExit("exit status 1")
+			}
+		}
 		c.Close()
 		return nil, err
 	}
@@ -192,7 +203,13 @@ func (c *Cluster) Any() *Node {
 	if len(serving) == 0 {
 		return nil
 	}
-	return serving[rand.IntN(len(serving))]
+	return c.pick(&c.forAny, serving)
+}
+
+func (c *Cluster) pick(source rand.Source, nodes []*Node) *Node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return nodes[rand.New(source).IntN(len(nodes))]
 }
 
 // WaitReady waits until each member that runs serves linearizable reads.
@@ -238,7 +255,7 @@ func (c *Cluster) Follower(leader *Node) *Node {
 			followers = append(followers, n)
 		}
 	}
-	return followers[rand.IntN(len(followers))]
+	return c.pick(&c.forFollower, followers)
 }
 
 // SameHash waits until all members have applied the same, and compares their
@@ -293,12 +310,9 @@ func (c *Cluster) Dead() error {
 	return nil
 }
 
-// Close ends all processes and removes their folders.
+// Close ends all processes and removes their data.
 func (c *Cluster) Close() {
 	for _, n := range c.Nodes() {
 		n.close(c.keep)
-	}
-	if !c.keep {
-		os.RemoveAll(c.home)
 	}
 }

@@ -117,18 +117,28 @@ func (n *Node) Pid() int {
 }
 
 // Kill is SIGKILL, and waits for the end.
-func (n *Node) Kill() { n.stop(syscall.SIGKILL) }
+func (n *Node) Kill() { n.stop(func(p *member.Process) { p.Stop(syscall.SIGKILL) }) }
 
 // Stop is SIGTERM, and waits for the end.
-func (n *Node) Stop() { n.stop(syscall.SIGTERM) }
+func (n *Node) Stop() { n.stop(func(p *member.Process) { p.Stop(syscall.SIGTERM) }) }
 
-func (n *Node) stop(signal syscall.Signal) {
+// TearDown ends the process when the test is over. See member.Process.Close.
+func (n *Node) TearDown() { n.stop((*member.Process).Close) }
+
+// AllowExit declares how the current process, if any, may exit by itself.
+func (n *Node) AllowExit(how string) {
+	if process := n.Process(); process != nil {
+		process.AllowExit(how)
+	}
+}
+
+func (n *Node) stop(end func(*member.Process)) {
 	n.mu.Lock()
 	process := n.process
 	n.process, n.paused = nil, false
 	n.mu.Unlock()
 	if process != nil {
-		process.Stop(signal)
+		end(process)
 	}
 }
 
@@ -171,11 +181,10 @@ func (n *Node) Ended() string {
 	}
 }
 
-// WaitEnd waits until the process has ended by itself.
-func (n *Node) WaitEnd(limit time.Duration) error {
-	n.mu.Lock()
-	process := n.process
-	n.mu.Unlock()
+// WaitEnd waits until the process has ended by itself, which it must do in the given way.
+func (n *Node) WaitEnd(how string, limit time.Duration) error {
+	n.AllowExit(how)
+	process := n.Process()
 	if process == nil {
 		return nil
 	}
@@ -264,11 +273,11 @@ func (n *Node) Leftovers() []string {
 	return found
 }
 
-// close ends the process and removes what it left.
+// close ends the process and removes its data.
 func (n *Node) close(keep bool) {
-	n.Kill()
+	n.TearDown()
 	n.conn.Close()
 	if !keep {
-		os.RemoveAll(n.home)
+		os.RemoveAll(n.Data())
 	}
 }

@@ -40,7 +40,7 @@ func etcdCommand(t *testing.T) string {
 // laboratoryWith runs etcd against etcd, with a lying proxy before side a.
 func laboratoryWith(t *testing.T, alter alteration) *laboratory {
 	command := etcdCommand(t)
-	return &laboratory{a: []string{command}, b: []string{command}, folder: t.TempDir(),
+	return &laboratory{a: []string{command}, b: []string{command}, folder: member.TempDir(t),
 		address: func(index int, s *member.Member) string {
 			if index == 1 {
 				return s.Endpoint

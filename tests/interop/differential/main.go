@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"kedge/tests/interop/member"
 )
 
 type options struct {
@@ -36,7 +38,7 @@ type options struct {
 
 func main() { os.Exit(run()) }
 
-func run() int {
+func run() (status int) {
 	var o options
 	flag.StringVar(&o.a, "a", "build/kedge", "command of the server under test; ports, names and data folder are added. Several, with commas between: a cluster (with -users)")
 	flag.StringVar(&o.b, "b", "build/interop/bin/etcd", "command of the reference, or as many as there are of -a")
@@ -69,7 +71,17 @@ func run() int {
 		fmt.Fprintln(os.Stderr, err)
 		return 2
 	}
-	defer os.RemoveAll(folder)
+	monitor := member.NewMonitor(folder)
+	defer func() {
+		if err := monitor.Close(); err != nil {
+			fmt.Printf("%v\nFAILED: a server crashed or reported a bug; the logs are in %s\n", err, folder)
+			status = max(status, 1)
+		} else if status == 0 {
+			os.RemoveAll(folder)
+		} else if status == 2 {
+			fmt.Fprintln(os.Stderr, "the logs are in", folder)
+		}
+	}()
 	interrupted := make(chan os.Signal, 1)
 	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	go func() {
@@ -158,7 +170,7 @@ func run() int {
 	// The verdict comes last, because the record of a suite shows only its last line.
 	fmt.Printf("\n%s%d operations over %d seeds in %.1f s, ", counts, counts.total(), ran, time.Since(begin).Seconds())
 	if len(differing) > 0 {
-		fmt.Printf("%d different findings, in seeds %v\n", len(seen), differing)
+		fmt.Printf("%d different findings, in seeds %v; the logs are in %s\n", len(seen), differing, folder)
 		return 1
 	}
 	fmt.Println("no difference")

@@ -33,6 +33,7 @@ import (
 
 	"kedge/tests/interop/cluster"
 	"kedge/tests/interop/history"
+	"kedge/tests/interop/member"
 )
 
 type options struct {
@@ -92,7 +93,9 @@ func main() {
 			passed++
 		}
 	}
-	if !o.keep {
+	if o.keep || failed > 0 {
+		fmt.Println("the logs are in", folder)
+	} else {
 		os.RemoveAll(folder)
 	}
 	fmt.Printf("%d passed, %d failed, %d skipped\n", passed, failed, skipped)
@@ -234,7 +237,7 @@ func names(programs []string) string {
 }
 
 // runPart is one session: so many rounds, then the judgement.
-func runPart(ctx context.Context, o *options, sc scenario, programs []string, rounds int, seed uint64, t *total) error {
+func runPart(ctx context.Context, o *options, sc scenario, programs []string, rounds int, seed uint64, t *total) (err error) {
 	if sc.network {
 		network, err := cluster.NewNetwork()
 		if err != nil {
@@ -247,6 +250,8 @@ func runPart(ctx context.Context, o *options, sc scenario, programs []string, ro
 		o.relay = &cluster.Relay{}
 		defer func() { o.relay.Close(); o.relay = nil }()
 	}
+	monitor := member.NewMonitor(o.folder)
+	defer func() { err = errors.Join(err, monitor.Close()) }()
 	s, err := beginSession(ctx, o, sc, programs, seed, o.network)
 	if err != nil {
 		return err

@@ -243,15 +243,17 @@ func (m *matrix) runRound(ctx context.Context, c cell, number int) (round, error
 		finished.Go(func() {
 			logs := filepath.Join(m.matrix.results, "logs", strings.ReplaceAll(c.String(), "/", "_"), fmt.Sprintf("%d-%s", number, sideNames[side]))
 			t := &trial{matrix: m, cell: c, logs: logs}
-			defer t.close()
 			err := t.start(ctx, programs)
 			ready.Done()
 			ready.Wait()
 			if err == nil {
 				scores[side], err = t.measure(ctx)
 			}
+			if crashes := t.close(); side == 0 { // the reference's exits only count toward its score
+				err = errors.Join(err, crashes)
+			}
 			if err != nil {
-				errs[side] = fmt.Errorf("%s: %w", sideNames[side], err)
+				errs[side] = fmt.Errorf("%s: %w\nthe logs are in %s", sideNames[side], err, logs)
 			}
 		})
 	}

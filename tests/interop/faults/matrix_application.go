@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -246,7 +245,7 @@ func (s *applications) close() {
 			a.driver.close()
 		}
 		if a.balancer != nil {
-			a.balancer.Stop(syscall.SIGKILL)
+			a.balancer.Close()
 		}
 	}
 }

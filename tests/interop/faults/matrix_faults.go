@@ -27,6 +27,7 @@ type fault struct {
 	network    bool          // each member has a network namespace
 	needsDown  bool          // it is meaningless with every member up
 	kubernetes bool          // it also runs with kube-apiserver
+	fatal      bool          // kedge may exit with an error on a target
 	refusal    bool          // when it hits a quorum, kedge stops on purpose, because serving would lose data
 }
 
@@ -45,9 +46,9 @@ var faults = []*fault{
 	{name: "disk-hung", prepare: interceptSyncs, inject: breakSyncs(time.Hour, 0), kubernetes: true},
 	{name: "disk-frozen", prepare: mount((*cluster.Node).MountExt4), inject: onTargets((*cluster.Node).Freeze), kubernetes: true},
 	{name: "disk-full", prepare: mount((*cluster.Node).MountTmpfs), inject: fillDisks, kubernetes: true, weight: 2, refusal: true},
-	{name: "disk-failing", prepare: interceptSyncs, inject: breakSyncs(0, unix.EIO), kubernetes: true},
+	{name: "disk-failing", prepare: interceptSyncs, inject: breakSyncs(0, unix.EIO), kubernetes: true, fatal: true},
 	// etcd notices when it purges old files, every 30 s.
-	{name: "directory-deleted", inject: onTargets(deleteData), kubernetes: true, duration: 32 * time.Second, refusal: true},
+	{name: "directory-deleted", inject: onTargets(deleteData), kubernetes: true, duration: 32 * time.Second, refusal: true, fatal: true},
 	{name: "crash", inject: onTargets(crash), kubernetes: true},
 	{name: "pause", inject: onTargets(pause)},
 	{name: "cpu-starved", inject: starve},

@@ -17,11 +17,10 @@ const apiserverWeight = 3
 type kubernetesClient struct{ server *apiserver.Server }
 
 func (t *trial) startAPIServer(ctx context.Context) error {
-	directory, err := os.MkdirTemp(t.matrix.scratch, "apiserver-")
+	directory, err := os.MkdirTemp(t.scratch, "apiserver-")
 	if err != nil {
 		return err
 	}
-	t.cleanups = append(t.cleanups, func() { os.RemoveAll(directory) })
 	server, err := apiserver.New(t.matrix.matrix.apiserver, directory, filepath.Join(t.logs, "kube-apiserver.log"), t.newLauncher())
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"kedge/tests/interop/cluster"
+	"kedge/tests/interop/member"
 )
 
 const (
@@ -34,6 +35,8 @@ type trial struct {
 	cell   cell
 	logs   string
 
+	scratch string
+	monitor *member.Monitor
 	cluster *cluster.Cluster
 	network *cluster.Network
 	syncs   map[*cluster.Node]*cluster.Syncs
@@ -54,13 +57,17 @@ func (t *trial) start(ctx context.Context, programs []string) (err error) {
 	if err := errors.Join(os.RemoveAll(t.logs), os.MkdirAll(t.logs, 0o755)); err != nil {
 		return err
 	}
+	if t.scratch, err = os.MkdirTemp(t.matrix.scratch, "trial-"); err != nil {
+		return err
+	}
+	t.monitor = member.NewMonitor(t.scratch, t.logs)
 	if f.network {
 		if t.network, err = cluster.NewNetwork(); err != nil {
 			return err
 		}
 		t.cleanups = append(t.cleanups, t.network.Close)
 	}
-	t.cluster, err = cluster.New(ctx, cluster.Options{Parent: t.matrix.scratch, Programs: programs, Network: t.network, Prepare: t.prepare})
+	t.cluster, err = cluster.New(ctx, cluster.Options{Parent: t.scratch, Seed: t.matrix.seed, Programs: programs, Network: t.network, Prepare: t.prepare})
 	if err != nil {
 		return err
 	}
@@ -123,6 +130,11 @@ func (t *trial) measure(ctx context.Context) (score, error) {
 	notes := fmt.Sprintf("%s: leader %s, targets %v, down %v, for %s\n", time.Now().UTC().Format(time.RFC3339Nano), t.live[0], t.targets, t.down, duration)
 	faulty, stop := context.WithCancel(ctx)
 	defer stop()
+	if t.cell.fault.fatal {
+		for _, n := range t.targets {
+			n.AllowExit("exit status 1")
+		}
+	}
 	if err := t.cell.fault.inject(t, faulty); err != nil {
 		return score{}, err
 	}
@@ -170,17 +182,17 @@ func (t *trial) restartExited(notes *string) (err error) {
 	return err
 }
 
-func (t *trial) close() {
+func (t *trial) close() (err error) {
 	_ = t.heal() // a process on a frozen file system cannot be killed
 	if t.client != nil {
 		t.client.close()
 	}
-	if t.cluster != nil {
-		for _, n := range t.cluster.Nodes() {
-			if log, err := os.ReadFile(n.Log()); err == nil {
-				_ = os.WriteFile(filepath.Join(t.logs, n.Name+".log"), log, 0o644)
-			}
-			n.Kill()
+	if t.monitor != nil {
+		err = t.monitor.Close()
+		logs, _ := filepath.Glob(filepath.Join(t.scratch, "cluster-*", "*", "log")) // also if the cluster did not start
+		for _, path := range logs {
+			log, _ := os.ReadFile(path)
+			_ = os.WriteFile(filepath.Join(t.logs, filepath.Base(filepath.Dir(path))+".log"), log, 0o644)
 		}
 	}
 	for _, cleanup := range slices.Backward(t.cleanups) {
@@ -189,4 +201,6 @@ func (t *trial) close() {
 	if t.cluster != nil {
 		t.cluster.Close()
 	}
+	os.RemoveAll(t.scratch)
+	return err
 }

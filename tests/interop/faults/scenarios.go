@@ -145,7 +145,8 @@ func (s *session) transfer() error {
 
 // terminate is what an operator does to any member.
 func (s *session) terminate() error {
-	n := s.cluster.Any()
+	nodes := s.cluster.Nodes()
+	n := nodes[s.random.IntN(len(nodes))]
 	n.Stop()
 	s.sleep(0, 500*time.Millisecond)
 	return errors.Join(n.Start(), s.settle())

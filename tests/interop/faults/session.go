@@ -37,7 +37,7 @@ func beginSession(ctx context.Context, o *options, sc scenario, programs []strin
 	if !sc.old {
 		flags = append(flags, "--snapshot-catchup-entries="+fmt.Sprint(catchUp), "--max-wals=1")
 	}
-	c, err := cluster.New(ctx, cluster.Options{Parent: o.folder, Programs: programs, Flags: flags, Network: network, Relay: o.relay, Keep: o.keep})
+	c, err := cluster.New(ctx, cluster.Options{Parent: o.folder, Programs: programs, Flags: flags, Network: network, Relay: o.relay, Keep: o.keep, Seed: seed})
 	if err != nil {
 		return nil, err
 	}

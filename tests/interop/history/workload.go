@@ -45,7 +45,7 @@ func (l *Load) Start(ctx, watching context.Context, seed uint64) {
 	for i := range l.Clients {
 		l.group.Go(func() { l.client(ctx, i, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
-	l.group.Go(func() { l.holdLeases(ctx) })
+	l.group.Go(func() { l.holdLeases(ctx, seed) })
 	l.group.Go(func() { l.read(ctx, rand.New(rand.NewPCG(seed, 1<<32))) })
 	l.group.Go(func() { l.lookBack(ctx, watching, rand.New(rand.NewPCG(seed, 1<<33))) })
 }
@@ -331,9 +331,9 @@ func (l *Load) Probe(ctx context.Context, nodes func() []*cluster.Node, since ti
 
 // holdLeases grants a lease every half second, renews it for a while, and then
 // lets go of it; what the watches must show is judged at the end.
-func (l *Load) holdLeases(ctx context.Context) {
-	for ctx.Err() == nil {
-		l.group.Go(func() { l.holdLease(ctx) })
+func (l *Load) holdLeases(ctx context.Context, seed uint64) {
+	for i := uint64(0); ctx.Err() == nil; i++ {
+		l.group.Go(func() { l.holdLease(ctx, rand.New(rand.NewPCG(seed, 1<<34+i))) })
 		select {
 		case <-ctx.Done():
 		case <-time.After(500 * time.Millisecond):
@@ -341,9 +341,8 @@ func (l *Load) holdLeases(ctx context.Context) {
 	}
 }
 
-func (l *Load) holdLease(ctx context.Context) {
+func (l *Load) holdLease(ctx context.Context, random *rand.Rand) {
 	h := l.History
-	random := rand.New(rand.NewPCG(rand.Uint64(), 0))
 	id := int64(random.Uint64()>>1 | 1)
 	lease := &Lease{ID: id, Key: fmt.Sprintf("lease/%x", id), TTL: 3 + random.Int64N(4)}
 	ask := func(call func(context.Context, *grpc.ClientConn) (int64, error)) {

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -100,13 +99,12 @@ func (s scenario) run(t *testing.T) {
 	if left := must(client.Get(t.Context(), prefix, clientv3.WithPrefix(), clientv3.WithCountOnly()))(t).Count; left != *count {
 		t.Errorf("expected the keys of %d leases, got %d", *count, left)
 	}
-	check(t, c.Dead())
 }
 
 // startCluster returns a cluster whose first member leads.
 func (s scenario) startCluster(t *testing.T) *cluster.Cluster {
 	programs := []string{program(t, s.leader), program(t, s.followers), program(t, s.followers)}
-	c := must(cluster.New(t.Context(), cluster.Options{Parent: t.TempDir(), Programs: programs, TLS: s.certificate}))(t)
+	c := must(cluster.New(t.Context(), cluster.Options{Parent: member.TempDir(t), Programs: programs, TLS: s.certificate}))(t)
 	t.Cleanup(c.Close)
 	leader, _, err := c.Leader(t.Context())
 	check(t, err)
@@ -140,8 +138,7 @@ func (s scenario) connect(t *testing.T, c *cluster.Cluster) *clientv3.Client {
 func startProxy(t *testing.T, endpoint string) string {
 	address := fmt.Sprintf("127.0.0.1:%d", must(member.FreePort())(t))
 	command := []string{program(t, server), "grpc-proxy", "start", "--endpoints=" + endpoint, "--listen-addr=" + address}
-	process := must(member.StartProcess(filepath.Join(t.TempDir(), "log"), command))(t)
-	t.Cleanup(func() { process.Stop(syscall.SIGKILL) })
+	must(member.StartProcess(filepath.Join(member.TempDir(t), "log"), command))(t)
 	return address
 }
 

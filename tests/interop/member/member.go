@@ -34,7 +34,7 @@ type Member struct {
 	Endpoint string // host:port of the client listener
 
 	command []string // program and leading arguments
-	home    string   // holds data/ and the log; removed by Close
+	home    string   // holds data/ and the log
 	peer    string
 	cluster []string // flags that say who is in it
 	process *Process
@@ -65,7 +65,10 @@ func NewCluster(parent, name string, commands []string) ([]*Member, error) {
 		}
 		taken := false
 		for _, m := range members {
-			taken = taken || strings.Contains(LogTail(m.LogPath(), 40), "address already in use")
+			if strings.Contains(LogTail(m.LogPath(), 40), "address already in use") {
+				taken = true
+				m.process.AllowExit("exit status 1")
+			}
 			m.Close()
 		}
 		if !taken {
@@ -184,10 +187,12 @@ func (m *Member) Stop(signal syscall.Signal) {
 // Gone tells how the process ended, if it did.
 func (m *Member) Gone() string { return m.process.Gone() }
 
-// Close stops the member and removes what it left.
+// Close stops the member and removes its data.
 func (m *Member) Close() {
-	m.Stop(syscall.SIGKILL)
-	os.RemoveAll(m.home)
+	if m.process != nil {
+		m.process.Close()
+	}
+	os.RemoveAll(filepath.Join(m.home, "data"))
 }
 
 // LastWords is what a process that died left in its log.

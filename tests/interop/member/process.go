@@ -1,12 +1,15 @@
 package member
 
 import (
+	"debug/buildinfo"
+	"debug/elf"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -50,10 +53,14 @@ type Process struct {
 	log     string
 	command *exec.Cmd
 	exited  chan struct{} // closed once the process is gone
+
+	mu      sync.Mutex
+	allowed []string // see AllowExit
 }
 
-// StartProcess starts a program with its arguments.
+// StartProcess starts a program with its arguments. The log must be below the directory of a Monitor.
 func StartProcess(log string, command []string) (*Process, error) {
+	monitor := monitorOf(log)
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
@@ -71,7 +78,53 @@ func StartProcess(log string, command []string) (*Process, error) {
 		_ = p.command.Wait() // the state stays readable in command.ProcessState
 		close(p.exited)
 	}()
+	monitor.mu.Lock()
+	defer monitor.mu.Unlock()
+	monitor.processes = append(monitor.processes, p)
 	return p, nil
+}
+
+// AllowExit declares ways in which the process may exit, in the words of Gone.
+func (p *Process) AllowExit(how ...string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.allowed = append(p.allowed, how...)
+}
+
+func (p *Process) checkExit() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	how := p.command.ProcessState.String()
+	// etcd and the other Go programs are not under test: if they may exit at all, any status will do.
+	if slices.Contains(p.allowed, how) || (p.allowed != nil && slices.ContainsFunc(p.command.Args, isGoProgram)) {
+		return nil
+	}
+	return fmt.Errorf("%s: process %d ended with %q, but the test allows only %q:\n%s", p.log, p.Pid(), how, p.allowed, LastWords(p.log))
+}
+
+func isGoProgram(path string) bool {
+	_, err := buildinfo.ReadFile(path)
+	return err == nil
+}
+
+func hasLeakSanitizer(path string) bool {
+	program, err := elf.Open(path)
+	if err != nil {
+		return false
+	}
+	defer program.Close()
+	symbols, _ := program.DynamicSymbols()
+	return slices.ContainsFunc(symbols, func(s elf.Symbol) bool { return s.Name == "__asan_init" })
+}
+
+// Close ends the process at teardown. SIGKILL is faster, but would skip the check for leaks.
+func (p *Process) Close() {
+	if slices.ContainsFunc(p.command.Args, hasLeakSanitizer) {
+		_ = p.Signal(syscall.SIGCONT)
+		p.Stop(syscall.SIGTERM)
+	} else {
+		p.Stop(syscall.SIGKILL)
+	}
 }
 
 // Pid returns the process ID.
@@ -83,9 +136,11 @@ func (p *Process) Signal(signal syscall.Signal) error { return p.command.Process
 // Exited is closed once the process is gone.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 
-// Stop ends the process with a signal, with SIGKILL if that takes too long.
+// Stop ends the process with a signal. If that takes too long it sends SIGKILL, which is an undeclared exit.
 func (p *Process) Stop(signal syscall.Signal) {
-	_ = p.Signal(signal)
+	if p.Signal(signal) == nil {
+		p.AllowExit("signal: " + signal.String())
+	}
 	select {
 	case <-p.exited:
 	case <-time.After(15 * time.Second):
@@ -124,7 +179,7 @@ func LastWords(log string) string {
 		}
 	}
 	for i, line := range tail {
-		for _, sign := range []string{"panic:", "fatal error:", `"level":"fatal"`, `"level":"panic"`, "Sanitizer", "runtime error:", "ssertion", "check failed"} {
+		for _, sign := range []string{"panic:", "fatal error:", `"level":"fatal"`, `"level":"panic"`, "Sanitizer", "runtime error:", "ssertion", "CHECK failed"} {
 			if strings.Contains(line, sign) {
 				return strings.Join(tail[i:min(len(tail), i+15)], "\n")
 			}

@@ -2,8 +2,10 @@ package member
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,13 +39,29 @@ func Environment() []string {
 	return slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "ETCD") })
 }
 
+// RunCommand is c.Run for a command that was made with the context. It also reports a
+// crash to the directory's Monitor, because the caller may expect the tool to fail.
+func RunCommand(ctx context.Context, directory string, c *exec.Cmd) error {
+	monitor := monitorOf(directory)
+	var stderr strings.Builder
+	c.Stderr = io.MultiWriter(&stderr, cmp.Or(c.Stderr, io.Discard))
+	err := c.Run()
+	monitor.mu.Lock()
+	defer monitor.mu.Unlock()
+	if state := c.ProcessState; state != nil && !state.Exited() && (ctx.Err() == nil || state.String() != "signal: killed") {
+		monitor.failures = append(monitor.failures, fmt.Errorf("%s crashed: %s", c, state))
+	}
+	monitor.failures = append(monitor.failures, checkOutput(c.String(), stderr.String()))
+	return err
+}
+
 // Run gives what a tool prints, and an error with all of it when it fails.
-func Run(ctx context.Context, tool string, arguments ...string) (string, error) {
+func Run(ctx context.Context, directory, tool string, arguments ...string) (string, error) {
 	c := exec.CommandContext(ctx, tool, arguments...)
 	c.Env = Environment()
 	var out, problems bytes.Buffer
 	c.Stdout, c.Stderr = &out, &problems
-	if err := c.Run(); err != nil {
+	if err := RunCommand(ctx, directory, c); err != nil {
 		return out.String(), fmt.Errorf("%s %v: %w\n%s%s", filepath.Base(tool), arguments, err, out.String(), problems.String())
 	}
 	return out.String(), nil

@@ -16,7 +16,7 @@ import (
 func (b *bed) refuses(n *cluster.Node, text string) {
 	b.t.Helper()
 	b.check(n.Start())
-	b.check(n.WaitEnd(20 * time.Second))
+	b.check(n.WaitEnd("exit status 1", 20*time.Second))
 	log, err := os.ReadFile(n.Log())
 	b.check(err)
 	if !strings.Contains(string(log), text) {
@@ -110,5 +110,4 @@ func TestAnEtcd35RestartsBesideKedge(t *testing.T) {
 			}
 		}
 	}
-	b.check(c.Dead())
 }

@@ -39,7 +39,7 @@ func newBed(t *testing.T) *bed {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(context.Background(), scenarioLimit)
 	t.Cleanup(cancel)
-	b := &bed{t: t, ctx: ctx, folder: t.TempDir()}
+	b := &bed{t: t, ctx: ctx, folder: member.TempDir(t)}
 	var err error
 	b.kedge, err = member.Program(*serverFlag)
 	b.check(err)
@@ -68,7 +68,7 @@ func (b *bed) check(err error) {
 
 func (b *bed) run(program string, arguments ...string) string {
 	b.t.Helper()
-	out, err := member.Run(b.ctx, program, arguments...)
+	out, err := member.Run(b.ctx, b.folder, program, arguments...)
 	b.check(err)
 	return out
 }
@@ -198,7 +198,6 @@ func TestAClusterIsMovedMemberByMember(t *testing.T) {
 					t.Errorf("%s %v, were %v", part, after.parts[part], before.parts[part])
 				}
 			}
-			b.check(c.Dead())
 		})
 	}
 }

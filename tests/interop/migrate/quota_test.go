@@ -12,7 +12,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"kedge/tests/interop/cluster"
-	"kedge/tests/interop/member"
 )
 
 var quotaFlag = flag.Int64("quota", 20_000_000, "the quota of TestANearlyFullClusterMigrates, in bytes")
@@ -46,18 +45,9 @@ func TestANearlyFullClusterMigrates(t *testing.T) {
 				// An election on a busy machine would fail a write.
 				f.flags = []string{fmt.Sprint("--quota-backend-bytes=", *quotaFlag), "--election-timeout=3000"}
 				f.c = f.cluster(f.etcd, f.etcd, f.etcd)
-				defer f.showLogsOnFailure()
 				f.fill()
 				route(f)
 			})
-		}
-	}
-}
-
-func (f *nearlyFull) showLogsOnFailure() {
-	if f.t.Failed() {
-		for _, n := range f.c.Nodes() {
-			f.t.Logf("%s (%s):\n%s", n, n.Program, member.LastWords(n.Log()))
 		}
 	}
 }

@@ -33,7 +33,6 @@ func TestRoundTrip(t *testing.T) {
 func (r *trial) addAndRemoveLearner() {
 	n, err := r.c.AddLearner(r.ctx, r.kedge)
 	r.check(err)
-	r.t.Cleanup(n.Kill)
 	r.eventually("start of "+n.Name, func() error {
 		_, err := pb.NewKVClient(n.Conn()).Range(r.ctx, &pb.RangeRequest{Key: []byte("k"), Serializable: true})
 		return err
@@ -78,7 +77,6 @@ func TestMembersJoinInBothDirections(t *testing.T) {
 				r.lead(leaving[len(leaving)-1])
 				n, err := r.c.AddLearner(r.ctx, program)
 				r.check(err)
-				r.t.Cleanup(n.Kill)
 				r.promote(n)
 				r.step("%s joined with %s", n, program)
 				if program == r.origin {
@@ -107,7 +105,6 @@ func TestKedgeLeaderSendsSnapshots(t *testing.T) {
 		}
 		extra, err := r.c.AddLearner(r.ctx, kedge)
 		r.check(err)
-		r.t.Cleanup(extra.Kill)
 		r.promote(extra)
 		r.lead(nodes[0])
 		for _, remove := range []bool{false, true} {

@@ -74,7 +74,6 @@ func TestASnapshotOfEtcdBecomesThreeMembers(t *testing.T) {
 			b.check(puts(b.ctx, c.Nodes()[1], "more", 10))
 			b.sameEverywhere(c)
 			b.check(passwordsWork(b.ctx, c.Nodes()[0].Conn()))
-			b.check(c.Dead())
 		})
 	}
 }

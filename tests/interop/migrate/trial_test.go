@@ -62,14 +62,7 @@ func newTrial(t *testing.T, version string) *trial {
 	r.c, err = cluster.New(b.ctx, cluster.Options{Parent: b.folder, Programs: []string{r.origin, r.origin, r.origin}, TLS: true,
 		Flags: []string{"--snapshot-count=100", "--bcrypt-cost=4"}})
 	b.check(err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			for _, n := range r.c.Nodes() {
-				t.Logf("%s (%s):\n%s", n, n.Program, member.LastWords(n.Log()))
-			}
-		}
-		r.c.Close()
-	})
+	t.Cleanup(r.c.Close)
 	r.enableAuthentication()
 	r.waitForClusterVersion(version)
 	r.load = &history.Load{Cluster: r.c, History: history.New(), Clients: 3, Think: 80 * time.Millisecond, Keys: 8, Timeout: 3 * time.Second}
@@ -192,7 +185,7 @@ func (r *trial) lead(n *cluster.Node) {
 }
 
 func (r *trial) kedgectl(arguments ...string) (string, error) {
-	return member.Run(r.ctx, filepath.Join(r.beside, "kedgectl"), append(r.c.Nodes()[0].CtlFlags(), arguments...)...)
+	return member.Run(r.ctx, r.folder, filepath.Join(r.beside, "kedgectl"), append(r.c.Nodes()[0].CtlFlags(), arguments...)...)
 }
 
 // checkHistory fails if an acknowledged write is missing or an answer was not linearizable.

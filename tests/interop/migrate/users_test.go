@@ -56,7 +56,6 @@ func TestAClusterWithAuthenticationIsMovedMemberByMember(t *testing.T) {
 			b.sameHoldings(c, root)
 		}
 	}
-	b.check(c.Dead())
 }
 
 // quarrel changes what reader may do, and has him do things.

@@ -39,7 +39,7 @@ func (s *site) newHost() (*host, error) {
 	if h.syncs, err = n.Launcher.InterceptSyncs(); err != nil {
 		return nil, err
 	}
-	s.cleanups = append(s.cleanups, func() { h.disable(h.Kill); h.Unmount() })
+	s.cleanups = append(s.cleanups, func() { h.disable(h.TearDown); h.Unmount() })
 	go func() {
 		for s.sleep(100 * time.Millisecond) {
 			h.supervise()
@@ -88,7 +88,7 @@ func (h *host) supervise() {
 		select {
 		case <-process.Exited():
 			h.Kill()
-			h.exited(process.Gone())
+			h.exited(process)
 			h.enabled, h.notBefore = h.enabled && process.Gone() != "exit status 0", time.Now().Add(restartDelay)
 		default:
 		}
@@ -101,7 +101,9 @@ func (h *host) supervise() {
 }
 
 // exited fails the run unless the round has given the member a reason.
-func (h *host) exited(how string) {
+func (h *host) exited(process *member.Process) {
+	how := process.Gone()
+	process.AllowExit(how) // it is judged here, while the round is known
 	h.site.counts.add("exits of members", 1)
 	if r := h.site.round.Load(); r == nil || !r.explainsExit(h, how) {
 		h.site.failures.add("%s exited without a reason, with %s:\n%s", h, how, member.LastWords(h.Log()))
@@ -122,21 +124,24 @@ func (h *host) disable(stop func()) {
 }
 
 // stop is systemctl stop. A member that hangs on its disk is killed after a while.
-func (h *host) stop() {
-	h.disable(func() {
-		process := h.Process()
-		h.Stop()
-		if process != nil && !slices.Contains([]string{"", "exit status 0", "signal: terminated"}, process.Gone()) {
-			h.exited(process.Gone())
-		}
-	})
+func (h *host) stop() { h.disable(func() { h.end(h.Stop, "signal: terminated") }) }
+
+func (h *host) kill() { h.end(h.Kill, "signal: killed") }
+
+// end also notices an exit that came before the signal.
+func (h *host) end(signal func(), usual string) {
+	process := h.Process()
+	signal()
+	if process != nil && process.Gone() != usual {
+		h.exited(process)
+	}
 }
 
 func (h *host) setCrashed(crashed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.crashed = crashed; crashed {
-		h.Kill()
+		h.kill()
 	}
 }
 
@@ -144,7 +149,7 @@ func (h *host) setCrashed(crashed bool) {
 func (h *host) wipe(directory string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.Kill()
+	h.kill()
 	h.notBefore = time.Now().Add(restartDelay)
 	entries, err := os.ReadDir(h.file(directory))
 	for _, entry := range entries {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"kedge/tests/interop/apiserver"
 	"kedge/tests/interop/history"
+	"kedge/tests/interop/member"
 )
 
 const loadPrefix = "/load/"
@@ -109,23 +111,22 @@ func (k *kubernetes) checkCache() error {
 // runLoad ignores the check's own result, because faults make requests fail. Events must still come in order.
 func (k *kubernetes) runLoad(ctx context.Context) {
 	s := k.site
-	if s.command(ctx, "kedgectl", "del", loadPrefix, "--prefix").Run() != nil { // a run that was cut short leaves its keys
+	if member.RunCommand(ctx, s.results, s.command(ctx, "kedgectl", "del", loadPrefix, "--prefix")) != nil { // a run that was cut short leaves its keys
 		return
 	}
 	command := s.command(ctx, "kedgectl", "check", "kubernetes", "--prefix="+loadPrefix, fmt.Sprint("--nodes=", s.nodes),
 		"--pods-per-node=5", "--duration=1m", "-w", "json")
-	out, err := command.Output()
-	if command.ProcessState != nil && !command.ProcessState.Exited() && ctx.Err() == nil {
-		s.failures.add("kedgectl check kubernetes crashed: %v", err)
-	}
+	var out bytes.Buffer
+	command.Stdout = &out
+	_ = member.RunCommand(ctx, s.results, command)
 	var result struct {
 		Writes     int
 		OutOfOrder int `json:"events_out_of_order"`
 	}
-	if json.Unmarshal(out, &result) == nil {
+	if json.Unmarshal(out.Bytes(), &result) == nil {
 		s.counts.add("writes of the Kubernetes load in runs that finished", result.Writes)
 	}
 	if result.OutOfOrder > 0 {
-		s.failures.add("the Kubernetes load got events out of order: %s", out)
+		s.failures.add("the Kubernetes load got events out of order: %s", &out)
 	}
 }

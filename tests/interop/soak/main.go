@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"kedge/tests/interop/cluster"
+	"kedge/tests/interop/member"
 )
 
 type options struct {
@@ -80,7 +81,7 @@ func main() {
 	fmt.Println("1 passed, 0 failed")
 }
 
-func run(ctx context.Context, o *options) error {
+func run(ctx context.Context, o *options) (err error) {
 	plan, err := newSchedule(o)
 	if err != nil {
 		return err
@@ -89,6 +90,8 @@ func run(ctx context.Context, o *options) error {
 		return err
 	}
 	runtime.GOMAXPROCS(1) // the clients mostly sleep, and waking a second thread for each request costs more than it gains
+	monitor := member.NewMonitor(o.results)
+	defer func() { err = errors.Join(err, monitor.Close()) }()
 	s := newSite(ctx, o)
 	defer s.close()
 	if err := s.setUp(); err != nil {

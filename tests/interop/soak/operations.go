@@ -43,7 +43,7 @@ func (s *site) upgrade(r *round) error {
 func (s *site) replaceHost(r *round) error {
 	h, id := r.victim, r.victim.ID()
 	r.blame(h, joining)
-	h.disable(h.Kill)
+	h.disable(h.kill)
 	if err := errors.Join(h.wipe("data"), h.wipe("etc"), h.install(s.path("prod/members", h.Name), false)); err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"kedge/tests/interop/member"
 )
 
 // patience is how long an operator repeats a command. It outlasts every fault.
@@ -38,15 +40,12 @@ func (s *site) run(tool string, arguments ...string) (string, error) {
 	var out, errors strings.Builder
 	command, started := s.command(ctx, tool, arguments...), time.Now()
 	command.Stdout, command.Stderr = &out, &errors
-	err := command.Run()
+	err := member.RunCommand(ctx, s.results, command)
 	line := tool + " " + strings.Join(arguments, " ")
 	if log, err := os.OpenFile(s.path("operator.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err == nil {
 		fmt.Fprintf(log, "%s $ %s (%.1f s, %v)\n%s%s", started.UTC().Format("15:04:05.000"), line, time.Since(started).Seconds(),
 			command.ProcessState, &out, &errors)
 		log.Close()
-	}
-	if command.ProcessState != nil && !command.ProcessState.Exited() && ctx.Err() == nil {
-		s.failures.add("%s crashed: %v", line, err)
 	}
 	if err != nil {
 		err = fmt.Errorf("%s: %w: %s", line, err, oneLine(errors.String()+out.String()))

@@ -15,7 +15,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -40,7 +39,7 @@ func inside() int {
 	again.Env = append(os.Environ(), alone+"=1")
 	again.Stdout, again.Stderr = os.Stdout, os.Stderr
 	if exec.Command("unshare", "-rn", "ip", "link", "set", "lo", "up").Run() != nil {
-		fmt.Println("skipped: no network namespaces here")
+		fmt.Println("--- SKIP: no network namespaces here")
 		return 0
 	}
 	if again.Run() != nil {
@@ -75,7 +74,6 @@ func file(name string) string { return filepath.Join(certificates, name) }
 type server struct {
 	client, peer, metrics string // addresses
 	log                   string
-	process               *member.Process
 }
 
 // start runs a program with a pair and an authority for clients and for members, and waits until it serves.
@@ -85,7 +83,7 @@ func start(t *testing.T, command string, arguments ...string) *server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	home := t.TempDir()
+	home := member.TempDir(t)
 	s := &server{log: filepath.Join(home, "log")}
 	for _, address := range []*string{&s.client, &s.peer, &s.metrics} {
 		port, err := member.FreePort()
@@ -94,7 +92,7 @@ func start(t *testing.T, command string, arguments ...string) *server {
 		}
 		*address = fmt.Sprintf("127.0.0.1:%d", port)
 	}
-	s.process, err = member.StartProcess(s.log, append([]string{command, "--name=m", "--log-level=debug",
+	_, err = member.StartProcess(s.log, append([]string{command, "--name=m", "--log-level=debug",
 		"--data-dir=" + filepath.Join(home, "data"),
 		"--listen-client-urls=https://" + s.client, "--advertise-client-urls=https://" + s.client,
 		"--listen-peer-urls=https://" + s.peer, "--initial-advertise-peer-urls=https://" + s.peer,
@@ -105,7 +103,6 @@ func start(t *testing.T, command string, arguments ...string) *server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { s.process.Stop(syscall.SIGKILL) })
 	s.wait(t, "serving client traffic securely")
 	return s
 }
