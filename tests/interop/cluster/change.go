@@ -81,6 +81,9 @@ func (c *Cluster) AddLearner(ctx context.Context, program string) (*Node, error)
 		_, err := client.MemberAdd(call, &pb.MemberAddRequest{PeerURLs: []string{n.PeerURL()}, IsLearner: true})
 		return err
 	})
+	if err == nil {
+		err = c.WaitReady(ctx) // etcd exits if the first peer that it asks has not applied the addition yet
+	}
 	if err != nil {
 		n.close(c.keep)
 		return nil, err
