@@ -1,14 +1,15 @@
-# Only in make prove with the thread sanitizer: it tests the client.
 """kedgectl check kubernetes: the load arrives, every watcher sees it, and the rest of the store is left alone.
 The verdict depends on latency, so these tests accept either."""
 
 import json
 import signal
 
-from harness import tally
-from harness.member import Member, on_one_member
+import pytest
+
 from harness.programs import KEDGECTL, begin, ctl, ended
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.slow("it tests the client", sanitizer="thread")
 
 PREFIX = "/kedgectl-check-kubernetes/"
 SMALL = ["check", "kubernetes", "--nodes=100", "--pods-per-node=1", "-w", "json"]
@@ -52,6 +53,7 @@ def test_it_compacts_when_asked(member):
     check("compacted" in ctl(member, "get", "other", f"--rev={revision}").errors, "the history is still there")
 
 
+@pytest.mark.quick
 def test_an_interrupted_search_cleans_up(member):
     process = begin(KEDGECTL, f"--endpoints={member.endpoint}", *SMALL, "--find-max", "--duration=10m")
     wait_for("an event", lambda: ctl(member, "get", PREFIX + "events/", "--prefix", "--limit=1", "--keys-only").out, 120)
@@ -62,14 +64,15 @@ def test_an_interrupted_search_cleans_up(member):
     expect_nothing_left(member)
 
 
-def test_it_stops_before_the_quota(_):
-    with Member(f"--quota-backend-bytes={16 << 20}") as member:
-        result = ctl(member.start(), "check", "kubernetes", "--nodes=100")
-        check(result.status == 1 and "close to its quota" in result.out, str(result))
-        check_equal("alarms", ctl(member, "alarm", "list").out, "")
-        expect_nothing_left(member)
+@pytest.mark.flags(f"--quota-backend-bytes={16 << 20}")
+def test_it_stops_before_the_quota(member):
+    result = ctl(member, "check", "kubernetes", "--nodes=100")
+    check(result.status == 1 and "close to its quota" in result.out, str(result))
+    check_equal("alarms", ctl(member, "alarm", "list").out, "")
+    expect_nothing_left(member)
 
 
+@pytest.mark.quick
 def test_a_prefix_with_keys_is_refused(member):
     ctl(member, "put", PREFIX + "mine", "x")
     result = ctl(member, *SMALL)
@@ -77,10 +80,8 @@ def test_a_prefix_with_keys_is_refused(member):
     check_equal("keys", ctl(member, "del", PREFIX, "--prefix").out, "1\n")
 
 
+@pytest.mark.quick
 def test_bad_flags_are_refused(member):
     for flag in ("--prefix=", "--nodes=0", "--api-servers=16", "--dialect=1.2", "--duration=0s", "--compact-interval=-1s"):
         result = ctl(member, *SMALL, flag)
         check(result.status == 128 and flag.split("=")[0] + " must" in result.errors, f"{flag}: {result}")
-
-
-on_one_member(tally.scenarios(globals()))

@@ -5,14 +5,13 @@ import json
 import os
 import select
 import socket
-import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
+import pytest
 
-from harness import tally
 from harness.certificates import Authority
-from harness.cluster import Cluster, Stubs, pb
+from harness.cluster import Cluster, Stubs
 from harness.grpc_proxy import Proxy
 from harness.member import Member
 from harness.ports import free_port
@@ -38,23 +37,24 @@ class Refusing(grpc.GenericRpcHandler):
 
 
 def test_a_learner_among_the_endpoints():
-    with Cluster(1) as cluster:
-        voter, learner = cluster.start().members[0], cluster.joining()
-        cluster.change("add", learner.name, "--learner", f"--peer-urls={learner.peer_url}")
-        cluster.members.append(learner)
-        learner.begin()
-        wait_for("the learner refuses", lambda: "not supported for learner" in kedgectl("put", "k", "v", endpoints=learner.endpoint).errors)
-        both = f"{learner.endpoint},{voter.endpoint}"
-        lease = said(voter, "lease", "grant", "600").split()[1]
-        for words in 4 * [["put", "k", "v"], ["get", "k"], ["lease", "keep-alive", "--once", lease], ["lock", "l", "true"]]:
-            result = kedgectl("--command-timeout=60s", *words, endpoints=both)
-            check(result.status == 0, (words, result))
-        with Proxy(KEDGE, f"--endpoints={both}") as proxy, Stubs(proxy) as stubs:
-            for _ in range(4):
-                stubs.kv.Put(pb.PutRequest(key=b"k"), timeout=60)
-        check_equal("each put was applied once", json.loads(said(voter, "get", "k", "-w", "json"))["kvs"][0]["version"], 8)
+    cluster = Cluster(1)
+    voter, learner = cluster.start().members[0], cluster.joining()
+    cluster.change("add", learner.name, "--learner", f"--peer-urls={learner.peer_url}")
+    cluster.members.append(learner)
+    learner.begin()
+    wait_for("the learner refuses", lambda: "not supported for learner" in kedgectl("put", "k", "v", endpoints=learner.endpoint).errors)
+    both = f"{learner.endpoint},{voter.endpoint}"
+    lease = said(voter, "lease", "grant", "600").split()[1]
+    for words in 4 * [["put", "k", "v"], ["get", "k"], ["lease", "keep-alive", "--once", lease], ["lock", "l", "true"]]:
+        result = kedgectl("--command-timeout=60s", *words, endpoints=both)
+        check(result.status == 0, (words, result))
+    with Proxy(KEDGE, f"--endpoints={both}") as proxy, Stubs(proxy) as stubs:
+        for _ in range(4):
+            stubs.put(b"k")
+    check_equal("each put was applied once", json.loads(said(voter, "get", "k", "-w", "json"))["kvs"][0]["version"], 8)
 
 
+@pytest.mark.quick
 def test_a_write_that_may_have_been_applied_is_not_repeated():
     with contextlib.closing(Refusing(grpc.StatusCode.UNAVAILABLE, "lost \x1b[2J\nOK")) as server:
         result = kedgectl("--command-timeout=60s", "put", "k", "v", endpoints=f"{server.endpoint},{server.endpoint}")
@@ -62,52 +62,53 @@ def test_a_write_that_may_have_been_applied_is_not_repeated():
         check("lost \\x1b[2J\\nOK" in result.errors and "\x1b" not in result.errors, result)
 
 
-def test_credentials_stay_on_tls(folder):
-    authority = Authority(folder)
+@pytest.mark.quick
+def test_credentials_stay_on_tls(directory, stack):
+    authority = Authority(directory)
     cert, key = authority.sign("server")
-    with socket.create_server(("127.0.0.1", 0)) as plain, \
-            contextlib.closing(Member(f"--cert-file={cert}", f"--key-file={key}", f"--peer-cert-file={cert}", f"--peer-key-file={key}",
-                                      "--bcrypt-cost=4", scheme="https")) as member:
-        secure, insecure = f"https://{member.endpoint}", f"http://127.0.0.1:{plain.getsockname()[1]}"
-        trust = f"--cacert={authority.certificate}"
+    plain = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+    member = Member(f"--cert-file={cert}", f"--key-file={key}", f"--peer-cert-file={cert}", f"--peer-key-file={key}",
+                    "--bcrypt-cost=4", scheme="https")
+    secure, insecure = f"https://{member.endpoint}", f"http://127.0.0.1:{plain.getsockname()[1]}"
+    trust = f"--cacert={authority.certificate}"
 
-        def ctl(*words):
-            return kedgectl(trust, "--user=root:pw", "--command-timeout=60s", *words, endpoints=secure)
+    def ctl(*words):
+        return kedgectl(trust, "--user=root:pw", "--command-timeout=60s", *words, endpoints=secure)
 
-        member.flags.append(f"--advertise-client-urls={insecure},{secure}")
-        member.start()
-        with Proxy(KEDGE, f"--endpoints={member.endpoint}", trust, "--endpoints-auto-sync-interval=50ms") as proxy:
-            def synced():
-                return [json.loads(line)["endpoints"] for line in proxy.output().split("\n")[:-1] if "membership changed" in line]
+    member.flags.append(f"--advertise-client-urls={insecure},{secure}")
+    member.start()
+    with Proxy(KEDGE, f"--endpoints={member.endpoint}", trust, "--endpoints-auto-sync-interval=50ms") as proxy:
+        def synced():
+            return [json.loads(line)["endpoints"] for line in proxy.output().split("\n")[:-1] if "membership changed" in line]
 
-            wait_for("auto-sync", synced)
-            check_equal("the proxy's endpoints", synced(), [[secure]])
-        ctl("user", "add", "root:pw")
-        check_equal("auth enable", ctl("auth", "enable").status, 0)
-        for words in (["endpoint", "status", "--cluster"], ["defrag", "--cluster"], ["top", "--once"]):
-            check_equal(words, ctl(*words).status, 0)
-        check("Not asked" not in ctl("status").errors, "status uses the https URL")
+        wait_for("auto-sync", synced)
+        check_equal("the proxy's endpoints", synced(), [[secure]])
+    ctl("user", "add", "root:pw")
+    check_equal("auth enable", ctl("auth", "enable").status, 0)
+    for words in (["endpoint", "status", "--cluster"], ["defrag", "--cluster"], ["top", "--once"]):
+        check_equal(words, ctl(*words).status, 0)
+    check("Not asked" not in ctl("status").errors, "status uses the https URL")
 
-        member.stop()
-        member.flags[-1] = f"--advertise-client-urls={insecure}"
-        member.start()
-        wait_for("the new URL", lambda: secure not in ctl("member", "list").out)
-        for words in (["status"], ["endpoint", "status", "--cluster"]):
-            result = ctl(*words)
-            check(result.status != 0 and "never sent in plain text" in result.errors, result)
-        check_equal("connections without TLS", select.select([plain], [], [], 0)[0], [])
+    member.stop()
+    member.flags[-1] = f"--advertise-client-urls={insecure}"
+    member.start()
+    wait_for("the new URL", lambda: secure not in ctl("member", "list").out)
+    for words in (["status"], ["endpoint", "status", "--cluster"]):
+        result = ctl(*words)
+        check(result.status != 0 and "never sent in plain text" in result.errors, result)
+    check_equal("connections without TLS", select.select([plain], [], [], 0)[0], [])
 
-        ctl("put", "mirrored", "1")
-        with contextlib.closing(Refusing(grpc.StatusCode.PERMISSION_DENIED, "no")) as destination:
-            ctl("make-mirror", f"http://{destination.endpoint}")
-            check(destination.calls, "make-mirror called the destination")
-            for call in destination.calls:
-                check("Authenticate" not in call.method and "token" not in dict(call.invocation_metadata), call)
+    ctl("put", "mirrored", "1")
+    with contextlib.closing(Refusing(grpc.StatusCode.PERMISSION_DENIED, "no")) as destination:
+        ctl("make-mirror", f"http://{destination.endpoint}")
+        check(destination.calls, "make-mirror called the destination")
+        for call in destination.calls:
+            check("Authenticate" not in call.method and "token" not in dict(call.invocation_metadata), call)
 
 
-def test_no_secret_is_printed(folder):
+def test_no_secret_is_printed(directory):
     nowhere = f"127.0.0.1:{free_port()}"
-    data = os.path.join(folder, "data")
+    data = os.path.join(directory, "data")
     for url in (f"https://ann:S3CRET@{nowhere}/b.db", f"http://{nowhere}/b.db?X-Amz-Signature=S3CRET", "s3://AKID:S3CRET/x@bucket/b.db",
                 f"s3://bucket/b.db?endpoint=https://ann:S3CRET@{nowhere}", f"s3://bucket/b.db?endpoint=http://{nowhere}&token=S3CRET"):
         results = [kedgeutl(*words) for words in (
@@ -119,11 +120,3 @@ def test_no_secret_is_printed(folder):
     for flags in (["--user=ann:S3CRET"], ["--user=ann", "--password=S3CRET"], ["--auth-jwt-token=S3CRET"]):
         result = kedgectl("--debug", *flags, "get", "k", endpoints=f"https://ann:S3CRET@{nowhere}")
         check("with --user" in result.errors and "S3CRET" not in result.errors, result)
-
-
-with tempfile.TemporaryDirectory() as scratch:
-    tally.scenario(test_a_learner_among_the_endpoints)
-    tally.scenario(test_a_write_that_may_have_been_applied_is_not_repeated)
-    tally.scenario(test_credentials_stay_on_tls, scratch)
-    tally.scenario(test_no_secret_is_printed, scratch)
-tally.end()

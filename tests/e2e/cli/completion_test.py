@@ -2,15 +2,13 @@
 prints; and kedgectl's answers to shells beside those of the official etcdctl, where that has been built."""
 
 import os
-import pty
-import select
 import shutil
-import tempfile
-import time
 
-from harness import tally
-from harness.programs import BIN, ETCDCTL, KEDGECTL, is_there, run
-from harness.tally import Skipped, check
+import pytest
+
+from harness.clients.terminal import Terminal
+from harness.programs import BIN, ETCDCTL, KEDGECTL, run
+from harness.tally import check
 
 # What is typed before the tabulator, and what must stand on the line, or be offered, after it.
 TYPED = [
@@ -20,7 +18,7 @@ TYPED = [
     ("kedgectl get --write-out js", "kedgectl get --write-out json"),
     ("kedgectl get --consi", "kedgectl get --consistency"),
     ("kedgectl member ", "promote"),
-    ("kedgectl snapshot save /tmp/kedge-compl", "kedgectl snapshot save /tmp/kedge-completion."),
+    ("kedgectl snapshot save ./kedge-compl", "kedgectl snapshot save ./kedge-completion."),
 ]  # fmt: skip
 
 # Word lists that both programs are asked about: kedgectl may offer more, and orders names in its own way.
@@ -33,55 +31,32 @@ ASKED = [
     ["endpoint", ""], ["endpoint", "status", "--"], ["role", ""], ["make-mirror", "--dest-"], ["nosuch", ""], ["--", ""],
 ]  # fmt: skip
 
-
-class Terminal:
-    """A shell at a terminal, with kedgectl's completion loaded."""
-
-    def __init__(self, shell, folder, kind):
-        arguments = {"bash": ["--norc", "--noprofile"], "zsh": ["-f"], "fish": ["--no-config"]}[shell]
-        environment = {"TERM": kind, "PATH": f"{BIN}:{os.environ['PATH']}", "HOME": folder}
-        setup = {
-            "bash": "PS1='> '; source <(kedgectl completion bash)",
-            "zsh": "autoload -U compinit; compinit -u -D; unsetopt automenu; PS1='> '; source <(kedgectl completion zsh)",
-            "fish": "kedgectl completion fish | source",
-        }[shell]
-        self.pid, self.fd = pty.fork()
-        if self.pid == 0:
-            os.execvpe(shell, [shell, *arguments], environment)
-        self.say(setup + "; echo rea''dy\n")
-        self.expect("ready")
-
-    def say(self, text):
-        os.write(self.fd, text.encode())
-
-    def expect(self, text, seconds=20):
-        seen, end = "", time.monotonic() + seconds
-        while text not in seen:
-            check(select.select([self.fd], [], [], max(0, end - time.monotonic()))[0], f"expected {text!r}, got {seen!r}")
-            seen += os.read(self.fd, 65536).decode(errors="replace").replace("\r", "")
-
-    def close(self):
-        os.kill(self.pid, 9)
-        os.waitpid(self.pid, 0)
-        os.close(self.fd)
+SHELLS = {
+    "bash": (["--norc", "--noprofile"], "PS1='> '; source <(kedgectl completion bash)"),
+    "zsh": (["-f"], "autoload -U compinit; compinit -u -D; unsetopt automenu; PS1='> '; source <(kedgectl completion zsh)"),
+    "fish": (["--no-config"], "kedgectl completion fish | source"),
+}
 
 
-def at_a_terminal(shell):
+@pytest.mark.parametrize("shell", [pytest.param("bash", marks=pytest.mark.quick), "zsh", "fish"])
+def test_at_a_terminal(shell, folder):
     if shutil.which(shell) is None:
-        raise Skipped(f"no {shell}")
-    with tempfile.TemporaryDirectory(prefix="kedge-completion.", dir="/tmp") as folder:
-        for typed, expected in TYPED:
-            # fish lists candidates only on a terminal that can move its cursor.
-            terminal = Terminal(shell, folder, "vt100" if shell == "fish" and typed.endswith(" ") else "dumb")
-            try:
-                # The echo of what is typed comes first: only the rest of it shows that it was completed.
-                rest = expected[len(typed):] if expected.startswith(typed) else expected
-                terminal.say(typed)
-                terminal.expect(typed.split()[-1])
-                terminal.say("\t\t")
-                terminal.expect(rest)
-            finally:
-                terminal.close()
+        pytest.skip(f"no {shell}")
+    arguments, setup = SHELLS[shell]
+    os.mkdir(f"{folder}/kedge-completion.d")
+    for typed, expected in TYPED:
+        # fish lists candidates only on a terminal that can move its cursor.
+        kind = "vt100" if shell == "fish" and typed.endswith(" ") else "dumb"
+        environment = {"TERM": kind, "PATH": f"{BIN}:{os.environ['PATH']}", "HOME": folder}
+        terminal = Terminal("setsid", "--ctty", shell, *arguments, env=environment, cwd=folder)
+        terminal.type(setup + "; echo rea''dy\n")
+        terminal.expect("ready")
+        # The echo of what is typed comes first: only the rest of it shows that it was completed.
+        rest = expected[len(typed):] if expected.startswith(typed) else expected
+        terminal.type(typed)
+        terminal.expect(typed.split()[-1])
+        terminal.type("\t\t")
+        terminal.expect(rest)
 
 
 def answer(program, words, command="__completeNoDesc"):
@@ -91,9 +66,8 @@ def answer(program, words, command="__completeNoDesc"):
     return set(lines[:-1]), lines[-1], result.errors.strip().splitlines()[-1]
 
 
+@pytest.mark.etcd
 def test_answers_are_etcdctl_s():
-    if not is_there(ETCDCTL):
-        raise Skipped(f"no {ETCDCTL}")
     for words in ASKED:
         theirs, ours = answer(ETCDCTL, words), answer(KEDGECTL, words)
         missing = theirs[0] - ours[0]
@@ -101,12 +75,6 @@ def test_answers_are_etcdctl_s():
         check(good, f"{words}: not offered {missing}, expected {theirs[1:]}, got {ours[1:]}")
 
 
+@pytest.mark.quick
 def test_candidates_are_described():
     check("grant\tCreate a lease" in run(KEDGECTL, "__complete", "lease", "").out, "no descriptions")
-
-
-for each in ("bash", "zsh", "fish"):
-    tally.scenario(at_a_terminal, each, name=f"at a terminal with {each}")
-for each in tally.scenarios(globals()):
-    tally.scenario(each)
-tally.end()

@@ -1,16 +1,15 @@
-"""The scenario of etcdctl34_test.sh: each step is a command, its input, and what it must print. With three members each
+"""Debian's etcdctl 3.4: each step is a command, its input, and what it must print. With three members each
 step goes through another one, and what it must show doesn't change."""
 
 import itertools
 import re
-import sys
 import time
 
-from harness.cluster import Cluster
-from harness.programs import begin, environment, run
-from harness.tally import end, expect
+import pytest
 
-ENVIRONMENT = environment(ETCDCTL_API="3")
+from harness.cluster import Cluster
+from harness.programs import begin, run
+from harness.tally import equal, expect
 
 
 def etcdctl(endpoint, arguments, expected, stdin=None, status=0):
@@ -48,7 +47,7 @@ def scenario(cluster):
     step(["lease", "keep-alive", "--once", lease], r"keepalived with TTL\(300\)")
     step(["lease", "revoke", lease], rf"^lease {lease} revoked$")
     step(["get", "leased"], r"^$")
-    watch = begin("etcdctl", "--endpoints", next(turns).endpoint, "watch", "--prefix", "", "--rev=2", stderr=None, env=ENVIRONMENT)
+    watch = begin("etcdctl", "--endpoints", next(turns).endpoint, "watch", "--prefix", "", "--rev=2", stderr=None)
     events = [watch.stdout.readline().strip() for _ in range(12)]
     watch.terminate()
     expect("watch --rev=2", events[:9] == ["PUT", "a", "1", "PUT", "b/1", "x", "PUT", "b/2", "y"], events)
@@ -80,41 +79,36 @@ def member_commands(cluster):
     expect("who leads after move-leader", cluster.leader() is follower, f"not {follower.name}")
     etcdctl(leader.endpoint, ["move-leader", identity(leader)], r"no leader endpoint given at", status=128)
     joining = cluster.joining()
-    try:
-        # etcd and kedge refuse changes until all members were seen for five seconds.
-        added = retry(lambda: run_etcdctl(cluster.endpoints, "member", "add", joining.name, "--learner", f"--peer-urls={joining.peer_url}"))
-        expect("member add --learner", re.search(r"Member +\w+ added to cluster", added), added)
-        expect("member add prints no settings", 'ETCD_INITIAL_CLUSTER_STATE="existing"' in added, added)
-        joining.begin()
-        cluster.members.append(joining)
-        ident = re.search(r"Member +(\w+) added", added).group(1)
-        promoted = retry(lambda: run_etcdctl(cluster.members[0].endpoint, "member", "promote", ident))
-        expect("member promote", re.search(rf"Member +{ident} promoted in cluster", promoted), promoted)
-        joining.wait_ready()
-        etcdctl(joining.endpoint, ["get", "a"], r"^a\nnew\n$")
-        expect("hashes", cluster.same_hash() is not None)
-        first = cluster.members[0]
-        gone = identity(first)
-        etcdctl(joining.endpoint, ["member", "update", gone, f"--peer-urls={first.peer_url}"], rf"Member +{gone} updated in cluster")
-        removed = retry(lambda: run_etcdctl(joining.endpoint, "member", "remove", gone))
-        expect("member remove", re.search(rf"Member +{gone} removed from cluster", removed), removed)
-        first.process.wait(30)
-        cluster.members.remove(first)
-        first.close()
-        # What is on its way to a leader that goes is lost: the client asks again.
-        put = retry(lambda: run_etcdctl(cluster.endpoints, "put", "after", "1"))
-        expect("put after the removal", put == "OK\n", put)
-        for member in cluster.members:
-            etcdctl(member.endpoint, ["get", "after"], r"^after\n1\n$")
-        listed = etcdctl(cluster.endpoints, ["member", "list"], r"started")
-        expect("member list", listed.count("started, m") == 3 and gone not in listed, listed)
-    finally:
-        if joining not in cluster.members:
-            joining.close()
+    # etcd and kedge refuse changes until all members were seen for five seconds.
+    added = retry(lambda: run_etcdctl(cluster.endpoints, "member", "add", joining.name, "--learner", f"--peer-urls={joining.peer_url}"))
+    expect("member add --learner", re.search(r"Member +\w+ added to cluster", added), added)
+    expect("member add prints no settings", 'ETCD_INITIAL_CLUSTER_STATE="existing"' in added, added)
+    joining.begin()
+    cluster.members.append(joining)
+    ident = re.search(r"Member +(\w+) added", added).group(1)
+    promoted = retry(lambda: run_etcdctl(cluster.members[0].endpoint, "member", "promote", ident))
+    expect("member promote", re.search(rf"Member +{ident} promoted in cluster", promoted), promoted)
+    joining.wait_ready()
+    etcdctl(joining.endpoint, ["get", "a"], r"^a\nnew\n$")
+    expect("hashes", cluster.same_hash() is not None)
+    first = cluster.members[0]
+    gone = identity(first)
+    etcdctl(joining.endpoint, ["member", "update", gone, f"--peer-urls={first.peer_url}"], rf"Member +{gone} updated in cluster")
+    removed = retry(lambda: run_etcdctl(joining.endpoint, "member", "remove", gone))
+    expect("member remove", re.search(rf"Member +{gone} removed from cluster", removed), removed)
+    equal("the exit status of the removed member", first.process.wait(30), 0)
+    cluster.members.remove(first)
+    # What is on its way to a leader that goes is lost: the client asks again.
+    put = retry(lambda: run_etcdctl(cluster.endpoints, "put", "after", "1"))
+    expect("put after the removal", put == "OK\n", put)
+    for member in cluster.members:
+        etcdctl(member.endpoint, ["get", "after"], r"^after\n1\n$")
+    listed = etcdctl(cluster.endpoints, ["member", "list"], r"started")
+    expect("member list", listed.count("started, m") == 3 and gone not in listed, listed)
 
 
 def run_etcdctl(endpoint, *arguments, stdin=None):
-    result = run("etcdctl", f"--endpoints={endpoint}", *arguments, stdin=stdin, env=ENVIRONMENT)
+    result = run("etcdctl", f"--endpoints={endpoint}", *arguments, stdin=stdin)
     return result.status, result.out + result.errors
 
 
@@ -128,19 +122,9 @@ def retry(command, good=lambda out: True, wait=60):
         time.sleep(0.2)
 
 
-def main():
-    program = sys.argv[2] if len(sys.argv) > 2 else None
-    cluster = Cluster(int(sys.argv[1]), program=program)
-    try:
-        cluster.start()
-        scenario(cluster)
-        if len(cluster.members) > 1:
-            member_commands(cluster)
-    except Exception as error:  # the last line counts
-        expect("the run", False, f"{type(error).__name__}: {error}\n{cluster.last_words()}")
-    finally:
-        cluster.close()
-    end()
-
-
-main()
+@pytest.mark.parametrize("size", [pytest.param(1, marks=pytest.mark.quick), 3])
+def test_what_its_users_do(size):
+    cluster = Cluster(size).start()
+    scenario(cluster)
+    if size > 1:
+        member_commands(cluster)

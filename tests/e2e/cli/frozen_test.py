@@ -1,7 +1,6 @@
 """No command waits forever for a server that is absent, frozen before the call, or frozen during it. A command is not cut off
-while its server is alive. Every scenario waits for timeouts, so all of them run at the same time."""
+while its server is alive."""
 
-import concurrent.futures
 import contextlib
 import select
 import signal
@@ -10,8 +9,7 @@ import subprocess
 import threading
 import time
 
-from harness import programs, tally
-from harness.member import Member
+from harness import programs
 from harness.ports import free_port
 from harness.programs import KEDGECTL
 from harness.tally import check, check_equal, wait_for
@@ -22,37 +20,19 @@ UNLIMITED = ["backup now", "backup verify", "snapshot save -", "defrag", "txn", 
              "lease keep-alive --once 1", "lock a", "elect a b", "elect -l a", "watch a", "check perf", "check datascale"]
 
 
-@contextlib.contextmanager
-def server():
-    member = Member()
-    try:
-        yield member.start()
-    finally:
-        if member.running():
-            member.process.send_signal(signal.SIGCONT)
-        member.close()
-
-
-@contextlib.contextmanager
 def running(endpoint, command, **how):
-    process = programs.begin(KEDGECTL, f"--endpoints={endpoint}", *SHORT, *command.split(), **how)
-    try:
-        yield process
-    finally:
-        process.kill()
-        process.wait()
+    return programs.begin(KEDGECTL, f"--endpoints={endpoint}", *SHORT, *command.split(), **how)
 
 
 def all_give_up(endpoint, cause):
-    with contextlib.ExitStack() as stack:
-        processes = [stack.enter_context(running(endpoint, command, stdin=subprocess.PIPE)) for command in UNLIMITED]
-        for process in processes:
-            with contextlib.suppress(BrokenPipeError):  # it may have given up while the others were started
-                process.stdin.write("\n\n\n")  # an empty transaction
-                process.stdin.flush()
-        for command, process in zip(UNLIMITED, processes):
-            result = programs.ended(process, 40)
-            check(result.status > 0 and cause in result.errors, f"{command}: {result}")
+    processes = [running(endpoint, command, stdin=subprocess.PIPE) for command in UNLIMITED]
+    for process in processes:
+        with contextlib.suppress(BrokenPipeError):  # it may have given up while the others were started
+            process.stdin.write("\n\n\n")  # an empty transaction
+            process.stdin.flush()
+    for command, process in zip(UNLIMITED, processes):
+        result = programs.ended(process, 40)
+        check(result.status > 0 and cause in result.errors, f"{command}: {result}")
 
 
 def relay(port, member, must_end):
@@ -60,7 +40,7 @@ def relay(port, member, must_end):
     with socket.create_server(("127.0.0.1", port)) as listener:
         listener.settimeout(40)
         client = listener.accept()[0]
-    with client, socket.create_connection(("127.0.0.1", member.port)) as upstream:
+    with client, socket.create_connection(("127.0.0.1", member.port)) as upstream, contextlib.suppress(ConnectionError):
         sent = b""
         while True:
             source = select.select([client, upstream], [], [])[0][0]
@@ -80,66 +60,57 @@ def test_commands_give_up_on_an_absent_server():
     all_give_up(f"127.0.0.1:{free_port()}", "connection refused")
 
 
-def test_commands_give_up_on_a_frozen_server():
-    with server() as member:
-        member.process.send_signal(signal.SIGSTOP)
-        all_give_up(member.endpoint, "sent no response")
+def test_commands_give_up_on_a_frozen_server(member):
+    member.process.send_signal(signal.SIGSTOP)
+    all_give_up(member.endpoint, "sent no response")
 
 
-def test_a_snapshot_fails_if_the_server_freezes_during_it():
-    with server() as member:
-        for i in range(16):  # more than the stream's window and the pipe hold
-            programs.said(member, "put", f"k{i}", stdin="x" * 1000000)
-        with running(member.endpoint, "snapshot save -", text=False) as save:
-            save.stdout.read(1)
-            member.process.send_signal(signal.SIGSTOP)
-            result = programs.ended(save, 60)
-            check(result.status > 0 and b"keepalive ping failed" in result.errors, result.errors)
+def test_a_snapshot_fails_if_the_server_freezes_during_it(member):
+    for i in range(16):  # more than the stream's window and the pipe hold
+        programs.said(member, "put", f"k{i}", stdin="x" * 1000000)
+    save = running(member.endpoint, "snapshot save -", text=False)
+    save.stdout.read(1)
+    member.process.send_signal(signal.SIGSTOP)
+    result = programs.ended(save, 60)
+    check(result.status > 0 and b"keepalive ping failed" in result.errors, result.errors)
 
 
-def test_waiting_for_a_lock_ends_with_the_lease_if_the_server_is_dead():
-    with server() as member, running(member.endpoint, "lock a") as holder:
-        holder.stdout.readline()
-        with running(member.endpoint, "lock --ttl=3 a") as waiter:
-            wait_for("the second key", lambda: programs.said(member, "get", "--prefix", "--keys-only", "a/").count("a/") == 2)
-            member.kill()
-            result = programs.ended(waiter, 40)
-            check(result.status > 0 and "connection refused" in result.errors, result)
+def test_waiting_for_a_lock_ends_with_the_lease_if_the_server_is_dead(member):
+    holder = running(member.endpoint, "lock a")
+    holder.stdout.readline()
+    waiter = running(member.endpoint, "lock --ttl=3 a")
+    wait_for("the second key", lambda: programs.said(member, "get", "--prefix", "--keys-only", "a/").count("a/") == 2)
+    member.kill()
+    result = programs.ended(waiter, 40)
+    check(result.status > 0 and "connection refused" in result.errors, result)
 
 
-def test_a_watch_and_a_lock_outlast_an_outage():
-    with server() as member, running(member.endpoint, "lock --ttl=60 a") as holder:
-        programs.said(member, "put", "w", "1")
-        holder.stdout.readline()
-        with running(member.endpoint, "lock --ttl=60 a") as waiter, running(member.endpoint, "watch --rev=1 w") as watch:
-            wait_for("both watches", lambda: "\netcd_debugging_mvcc_watcher_total 2\n" in member.get("/metrics"))
-            check_equal("the first event", [watch.stdout.readline() for _ in range(3)], ["PUT\n", "w\n", "1\n"])
-            member.kill()
-            check("No connection yet" in watch.stderr.readline(), "the watch reports the outage")
-            time.sleep(1)  # now the outage is longer than the wait for a first connection
-            member.start()
-            programs.said(member, "put", "w", "2")
-            check_equal("the second event", [watch.stdout.readline() for _ in range(3)], ["PUT\n", "w\n", "2\n"])
-            holder.terminate()
-            gets_the_lock(waiter)
+def test_a_watch_and_a_lock_outlast_an_outage(member):
+    holder = running(member.endpoint, "lock --ttl=60 a")
+    programs.said(member, "put", "w", "1")
+    holder.stdout.readline()
+    waiter, watch = running(member.endpoint, "lock --ttl=60 a"), running(member.endpoint, "watch --rev=1 w")
+    wait_for("both watches", lambda: "\netcd_debugging_mvcc_watcher_total 2\n" in member.get("/metrics"))
+    check_equal("the first event", [watch.stdout.readline() for _ in range(3)], ["PUT\n", "w\n", "1\n"])
+    member.kill()
+    check("No connection yet" in watch.stderr.readline(), "the watch reports the outage")
+    time.sleep(1)  # now the outage is longer than the wait for a first connection
+    member.start()
+    programs.said(member, "put", "w", "2")
+    check_equal("the second event", [watch.stdout.readline() for _ in range(3)], ["PUT\n", "w\n", "2\n"])
+    holder.terminate()
+    gets_the_lock(waiter)
 
 
-def test_a_lock_outlasts_an_outage_that_starts_before_its_watch():
+def test_a_lock_outlasts_an_outage_that_starts_before_its_watch(member):
     port = free_port()
-    with server() as member, running(member.endpoint, "lock --ttl=60 a") as holder:
-        holder.stdout.readline()
-        with running(f"127.0.0.1:{port}", "--dial-timeout=5s lock --ttl=60 a") as waiter:
-            # The transaction that queues the key reads the prefix in both branches. The third read looks for the key before it.
-            relay(port, member, lambda sent: sent.count(b"\x0a\x02a/") > 2)
-            check("No connection yet" in waiter.stderr.readline(), "the waiter reports the outage")
-            time.sleep(1)  # now the outage is longer than the wait for a first connection
-            threading.Thread(target=relay, args=(port, member, lambda _: False), daemon=True).start()
-            holder.terminate()
-            gets_the_lock(waiter)
-
-
-with concurrent.futures.ThreadPoolExecutor(max_workers=8) as pool:
-    outcomes = [(test.__name__, pool.submit(test)) for test in tally.scenarios(globals())]
-for name, outcome in outcomes:
-    tally.scenario(outcome.result, name=name)
-tally.end()
+    holder = running(member.endpoint, "lock --ttl=60 a")
+    holder.stdout.readline()
+    waiter = running(f"127.0.0.1:{port}", "--dial-timeout=5s lock --ttl=60 a")
+    # The transaction that queues the key reads the prefix in both branches. The third read looks for the key before it.
+    relay(port, member, lambda sent: sent.count(b"\x0a\x02a/") > 2)
+    check("No connection yet" in waiter.stderr.readline(), "the waiter reports the outage")
+    time.sleep(1)  # now the outage is longer than the wait for a first connection
+    threading.Thread(target=relay, args=(port, member, lambda _: False), daemon=True).start()
+    holder.terminate()
+    gets_the_lock(waiter)

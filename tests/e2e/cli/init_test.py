@@ -6,17 +6,25 @@ import os
 import resource
 import shutil
 import signal
-import subprocess
-import tempfile
 import time
 from pathlib import Path
 
+import pytest
+
 from harness import tally
 from harness.ports import free_port
-from harness.programs import ETCD, ETCDCTL, KEDGE, KEDGECTL, begin, is_there, kedgeutl, run
+from harness.processes import Server
+from harness.programs import ETCD, ETCDCTL, KEDGE, KEDGECTL, environment, kedgeutl, run
 from harness.tally import check, check_equal
 
+pytestmark = pytest.mark.quick
+
 MEMBERS = ["a=10.0.0.1", "b=db.example.org:4001", "c=10.0.0.3"]
+
+
+@pytest.fixture(autouse=True)
+def in_an_empty_directory(directory):
+    os.chdir(directory)
 
 
 def init(*arguments):
@@ -130,25 +138,25 @@ def test_renewal_keeps_every_file_and_extends_a_ca_that_expires():
 
 
 @contextlib.contextmanager
-def serving(program, directory):
-    with open(f"{directory}/log", "w") as log:
-        process = begin(program, "--config-file=kedge.yaml", cwd=directory, stdout=log, stderr=subprocess.STDOUT)
+def serving(program, *directories):
+    servers = []
     try:
+        for directory in directories:
+            with open(os.path.abspath(f"{directory}/log"), "w") as log:
+                servers.append(Server([program, "--config-file=kedge.yaml"], log, cwd=directory, env=environment()))
         yield
-    except AssertionError as error:
-        raise AssertionError(f"{error}\n{Path(directory, 'log').read_text()[-3000:]}") from error
     finally:
-        process.kill()
-        process.wait()
+        for server in servers:
+            server.kill()
+            server.wait()
 
 
 def client(program, *arguments):
     return run("sh", "-c", '. "./it\'s/admin/env" && exec "$@"', "sh", program, "--command-timeout=30s", *arguments)
 
 
+@pytest.mark.etcd
 def test_etcd_joins_with_the_files_of_an_added_member():
-    if not is_there(ETCD):
-        raise tally.Skipped("etcd is not built")
     init("it's", f"a=127.0.0.1:{free_port()}:{free_port()}", "--cluster-name=trial", "--config-dir=.", "--data-dir=data")
     with open("it's/members/a/kedge.yaml", "a") as config:
         config.write("strict-reconfig-check: false\n")
@@ -170,15 +178,8 @@ def test_members_that_lose_their_data_bootstrap_no_second_cluster():
          "--data-dir=data")
     members = [Path("it's/members", name) for name in "abc"]
 
-    @contextlib.contextmanager
-    def running(some):
-        with contextlib.ExitStack() as stack:
-            for member in some:
-                stack.enter_context(serving(KEDGE, member))
-            yield
-
     def bootstrap():
-        with running(members):
+        with serving(KEDGE, *members):
             tally.wait_for("a write", lambda: client(KEDGECTL, "put", "greeting", "hello").status == 0)
             tally.wait_for("the removal of the files", lambda: not any((member / "bootstrap/pending").exists() for member in members))
 
@@ -186,18 +187,10 @@ def test_members_that_lose_their_data_bootstrap_no_second_cluster():
     for lost in (members[:2], members):
         for member in lost:
             shutil.rmtree(member / "data")
-        with running(lost):
+        with serving(KEDGE, *lost):
             for member in lost:
                 tally.wait_for(f"the advice of {member}", lambda member=member: "touch ./bootstrap/pending" in (member / "log").read_text())
             check_equal("WAL segments of a second cluster", [path for member in lost for path in member.rglob("*.wal")], [])
     for member in members:
         (member / "bootstrap/pending").touch()
     bootstrap()
-
-
-for test in tally.scenarios(globals()):
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as top:
-        os.chdir(top)
-        tally.scenario(test)
-        os.chdir("/")
-tally.end()

@@ -2,13 +2,14 @@
 Nothing is cut or left out in silence, and what is wrong is told with its line."""
 
 import os
-import pty
-import time
 
-from harness import tally
-from harness.member import on_one_member
-from harness.programs import KEDGECTL, begin, kedgectl, said
+import pytest
+
+from harness.clients.terminal import Terminal
+from harness.programs import KEDGECTL, kedgectl, said
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = [pytest.mark.quick, pytest.mark.exposed]
 
 TXN = 'mod("t/k") = "0"\n\nput t/k "new value"\n\nget t/k\n\n'
 
@@ -35,7 +36,6 @@ def test_a_transaction_is_the_same_however_it_was_saved(member):
         said(member, "del", "t/k")
     result = txn(member, "\ufeff" + TXN.replace("\n", "\r\n"), "-i")
     check_equal("its titles", result.out.count("requests (get, put, del):"), 2)
-    said(member, "del", "t/k")
 
 
 def test_what_is_wrong_is_told_with_its_line_and_nothing_is_done(member):
@@ -62,66 +62,49 @@ def test_what_is_left_out_is_told(member):
     check(put[:2] == (0, "OK\n") and "starting with words." in put.errors, f"{put}")
     get = kedgectl("get", "t/a", "t/b", "t/c", endpoints=member.endpoint)
     check(get[:2] == (0, "t/a\ntwo\n") and "starting with t/c." in get.errors, f"{get}")
-    said(member, "del", "t/", "--prefix")
 
 
-class Typing:
+class Typing(Terminal):
     """A kedgectl whose standard input is a terminal; what it says goes to files."""
 
     def __init__(self, member, *arguments):
-        self.keyboard, terminal = pty.openpty()
-        self.paths = [os.path.join(member.folder, f"typing{time.monotonic_ns()}.{name}") for name in ("out", "errors")]
+        self.paths = [os.path.join(member.folder, name) for name in ("out", "errors")]
         with open(self.paths[0], "wb") as out, open(self.paths[1], "wb") as errors:
-            self.process = begin(KEDGECTL, f"--endpoints={member.endpoint}", *arguments, stdin=terminal, stdout=out, stderr=errors)
-        os.close(terminal)
-
-    def type(self, text):
-        os.write(self.keyboard, text.encode())
+            super().__init__(KEDGECTL, f"--endpoints={member.endpoint}", *arguments, stdout=out, stderr=errors)
 
     def said(self):
         return [open(path, encoding="utf-8").read() for path in self.paths]
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        if self.process.poll() is None:
-            self.process.kill()
-        self.process.wait()
-        os.close(self.keyboard)
-
 
 def test_a_mistake_at_a_terminal_costs_one_line(member):
-    with Typing(member, "txn", "-i") as typing:
-        typing.type('mod("t/k") = 0\nmod("t/k") = "0"\n\nput t/k 1\nputt t/l 2\nput t/l two words\nput t/l "two words"\n\n\n')
-        check_equal("status", typing.process.wait(20), 0)
-        out, errors = typing.said()
-        check(out.endswith("SUCCESS\n\nOK\n\nOK\n"), out)
-        check_equal(errors, errors.count("Please enter that line again:\n"), 3)
+    typing = Typing(member, "txn", "-i")
+    typing.type('mod("t/k") = 0\nmod("t/k") = "0"\n\nput t/k 1\nputt t/l 2\nput t/l two words\nput t/l "two words"\n\n\n')
+    check_equal("status", typing.process.wait(20), 0)
+    out, errors = typing.said()
+    check(out.endswith("SUCCESS\n\nOK\n\nOK\n"), out)
+    check_equal(errors, errors.count("Please enter that line again:\n"), 3)
     check_equal("what was done", said(member, "get", "t/", "--prefix"), "t/k\n1\nt/l\ntwo words\n")
-    with Typing(member, "txn") as typing:
-        typing.type("\ndel t/k\n\x04")  # ^D
-        check_equal("who gives up", typing.process.wait(20), 3)
+    typing = Typing(member, "txn")
+    typing.type("\ndel t/k\n\x04")  # ^D
+    check_equal("who gives up", typing.process.wait(20), 3)
     check_equal("what was done", said(member, "del", "t/", "--prefix"), "2\n")
 
 
 def test_a_value_is_asked_for(member):
-    with Typing(member, "put", "t/k") as typing:
-        wait_for("a word about it", lambda: "Ctrl-D" in typing.said()[1])
-        typing.type("typed\n\x04")
-        check_equal("status", typing.process.wait(20), 0)
+    typing = Typing(member, "put", "t/k")
+    wait_for("a word about it", lambda: "Ctrl-D" in typing.said()[1])
+    typing.type("typed\n\x04")
+    check_equal("status", typing.process.wait(20), 0)
     check_equal("the value", said(member, "get", "t/k"), "t/k\ntyped\n\n")
-    said(member, "del", "t/k")
 
 
 def test_a_mistake_at_a_terminal_ends_no_watch(member):
-    with Typing(member, "watch", "-i") as typing:
-        typing.type('watch t/a --rev=1\nwatch --nosuch t/b\nwatch "t/b\nwatch t/b --rev=1\n')
-        wait_for("the mistakes", lambda: typing.said()[1].count("Please enter that line again:\n") == 2)
-        for key in ("t/a", "t/b"):
-            said(member, "put", key, "x")
-            wait_for(f"an event of {key}", lambda k=key: f"PUT\n{k}\nx\n" in typing.said()[0])
-    said(member, "del", "t/", "--prefix")
+    typing = Typing(member, "watch", "-i")
+    typing.type('watch t/a --rev=1\nwatch --nosuch t/b\nwatch "t/b\nwatch t/b --rev=1\n')
+    wait_for("the mistakes", lambda: typing.said()[1].count("Please enter that line again:\n") == 2)
+    for key in ("t/a", "t/b"):
+        said(member, "put", key, "x")
+        wait_for(f"an event of {key}", lambda k=key: f"PUT\n{k}\nx\n" in typing.said()[0])
 
 
 def test_lines_of_watches_from_a_file(member):
@@ -131,7 +114,3 @@ def test_lines_of_watches_from_a_file(member):
     for text, status, why in cases:
         result = kedgectl("watch", "-i", endpoints=member.endpoint, stdin=text)
         check(result.status == status and why in result.errors and "Invalid" not in result.errors, f"{text}: {result}")
-    said(member, "del", "t/", "--prefix")
-
-
-on_one_member(tally.scenarios(globals()))

@@ -7,10 +7,11 @@ import signal
 import subprocess
 import time
 
-from harness import programs, tally
-from harness.member import on_one_member
+import pytest
+
+from harness import programs
 from harness.programs import ETCDCTL, KEDGECTL, Running, is_there
-from harness.tally import Skipped, check, check_equal, wait_for
+from harness.tally import check, check_equal, wait_for
 
 # Command lines that may be run twice; each is tried in all formats. {lease} and {bad} are filled in.
 TWIN_CASES = """
@@ -43,6 +44,11 @@ COUNT_REFUSED = b"Error: --count-only is only for `--write-out=fields`"
 FORMATS = ["simple", "fields", "json", "table", "protobuf"]
 
 
+@pytest.fixture(params=[pytest.param(KEDGECTL, id="kedgectl"), pytest.param(ETCDCTL, id="etcdctl", marks=pytest.mark.etcd)])
+def program(request):
+    return request.param
+
+
 def run(program, *args, text=None, env=None):
     return programs.run(program, *args, stdin=text or b"", timeout=20, text=False, env=programs.environment(**(env or {})))
 
@@ -51,7 +57,7 @@ def ctl(member, *args, **options):
     return run(KEDGECTL, f"--endpoints={member.endpoint}", *args, **options)
 
 
-def expect(result, stdout, status=0):
+def check_output(result, stdout, status=0):
     good = result.status == status and result.out.decode() == stdout
     check(good, f"expected status {status} and\n{stdout}\ngot {result.status} and\n{result.out.decode()}{result.errors.decode()}")
 
@@ -63,111 +69,95 @@ def put_until_seen(member, watch, key):
     def seen():
         nonlocal count
         count += 1
-        expect(ctl(member, "put", key, str(count)), "OK\n")
+        check_output(ctl(member, "put", key, str(count)), "OK\n")
         return f"\n{key}\n" in watch.text()
 
     wait_for(f"an event of {key}", seen)
 
 
+@pytest.mark.quick
 def test_a_watch_outlives_a_killed_server_and_sees_each_event_once(member):
     watch = Running(member, "watch", "--prefix", "w/")
-    try:
-        put_until_seen(member, watch, "w/first")
-        member.kill()
-        member.start()
-        for i in range(20):
-            expect(ctl(member, "put", f"w/{i:02}", "x"), "OK\n")
-        wait_for("the last event", lambda: "w/19\nx\n" in watch.text())
-        seen = re.findall(r"^w/\d\d$", watch.text(), re.M)
-        check_equal("events", seen, [f"w/{i:02}" for i in range(20)])
-    finally:
-        watch.close()
+    put_until_seen(member, watch, "w/first")
+    member.kill()
+    member.start()
+    for i in range(20):
+        check_output(ctl(member, "put", f"w/{i:02}", "x"), "OK\n")
+    wait_for("the last event", lambda: "w/19\nx\n" in watch.text())
+    seen = re.findall(r"^w/\d\d$", watch.text(), re.M)
+    check_equal("events", seen, [f"w/{i:02}" for i in range(20)])
 
 
+@pytest.mark.quick
 def test_interactive_watches_share_a_stream(member):
     watch = Running(member, "watch", "-i")
-    try:
-        watch.say("watch i/a")
-        watch.say('watch "i/b" --prev-kv')
-        watch.say("nonsense")
-        put_until_seen(member, watch, "i/a")
-        put_until_seen(member, watch, "i/b")
-        watch.say("progress")
-        wait_for("progress", lambda: "progress notify: " in watch.text())
-        check("Invalid command nonsense (only support watch)" in watch.text(), watch.text())
-    finally:
-        watch.close()
+    watch.say("watch i/a")
+    watch.say('watch "i/b" --prev-kv')
+    watch.say("nonsense")
+    put_until_seen(member, watch, "i/a")
+    put_until_seen(member, watch, "i/b")
+    watch.say("progress")
+    wait_for("progress", lambda: "progress notify: " in watch.text())
+    check("Invalid command nonsense (only support watch)" in watch.text(), watch.text())
 
 
+@pytest.mark.quick
 def test_a_watch_runs_a_command_at_each_event(member):
     watch = Running(member, "watch", "e/k", "--", "sh", "-c", "echo ran $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY")
-    try:
-        put_until_seen(member, watch, "e/k")
-        wait_for("the command", lambda: 'ran "PUT" "e/k"' in watch.text())
-    finally:
-        watch.close()
+    put_until_seen(member, watch, "e/k")
+    wait_for("the command", lambda: 'ran "PUT" "e/k"' in watch.text())
 
 
-def test_output_that_nobody_reads_any_more_ends_it(member):
-    expect(ctl(member, "put", "p/k", text=b"x" * 200000), "OK\n")
-    for program in [KEDGECTL] + [ETCDCTL] * is_there(ETCDCTL):
-        for args in (["watch", "p/k", "--rev=1"], ["get", "p/k"], ["get", "p/k", "-w", "json"]):
-            reader = programs.begin(program, f"--endpoints={member.endpoint}", *args, stdout=subprocess.PIPE, text=False)
-            reader.stdout.read(1)
-            reader.stdout.close()
-            check_equal(f"{program} {args}", reader.wait(20), -signal.SIGPIPE)
+@pytest.mark.quick
+def test_output_that_nobody_reads_any_more_ends_it(member, program):
+    check_output(ctl(member, "put", "p/k", text=b"x" * 200000), "OK\n")
+    for args in (["watch", "p/k", "--rev=1"], ["get", "p/k"], ["get", "p/k", "-w", "json"]):
+        reader = programs.begin(program, f"--endpoints={member.endpoint}", *args, stdout=subprocess.PIPE, text=False)
+        reader.stdout.read(1)
+        reader.stdout.close()
+        check_equal(f"{program} {args}", reader.wait(20), -signal.SIGPIPE)
 
 
-def test_what_is_wrong_with_a_watch_s_command_is_told(member):
+@pytest.mark.quick
+def test_what_is_wrong_with_a_watch_s_command_is_told(member, program):
     cases = [
         (["sh", "-c", "exit 127"], "exit status 127"), (["sh", "-c", "read line || exit 5"], "exit status 5"),
         (["nosuchcommand"], 'exec: "nosuchcommand": executable file not found in $PATH'),
         (["/etc/passwd"], "fork/exec /etc/passwd: permission denied"), (["sh", "-c", "kill -9 $$"], "signal: killed"),
     ]  # fmt: skip
-    expect(ctl(member, "put", "f/k", "x"), "OK\n")
+    check_output(ctl(member, "put", "f/k", "x"), "OK\n")
     for command, why in cases:
         quoted = " ".join(f'"{word}"' for word in command)
-        for program in [KEDGECTL] + [ETCDCTL] * is_there(ETCDCTL):
-            watch = programs.begin(program, f"--endpoints={member.endpoint}", "watch", "f/k", "--rev=1", "--", *command,
-                                   stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=False)
-            check_equal(f"status of {command}", watch.wait(20), 1)
-            check_equal(program, watch.stderr.read().decode(), f"command [{quoted}] error ({why})\n")
-            watch.stdin.close()
-            watch.stderr.close()
+        watch = programs.begin(program, f"--endpoints={member.endpoint}", "watch", "f/k", "--rev=1", "--", *command,
+                               stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=False)
+        check_equal(f"status of {command}", watch.wait(20), 1)
+        check_equal(program, watch.stderr.read().decode(), f"command [{quoted}] error ({why})\n")
 
 
 def test_a_kept_lease_outlives_a_killed_server(member):
     lease = ctl(member, "lease", "grant", "5").out.split()[1].decode()
-    expect(ctl(member, "put", "leased", "x", f"--lease={lease}"), "OK\n")
+    check_output(ctl(member, "put", "leased", "x", f"--lease={lease}"), "OK\n")
     keeper = Running(member, "lease", "keep-alive", lease)
-    try:
-        wait_for("a renewal", lambda: "keepalived" in keeper.text())
-        member.kill()
-        member.start()
-        time.sleep(6)
-        expect(ctl(member, "get", "leased"), "leased\nx\n")
-        expect(ctl(member, "lease", "revoke", lease), f"lease {lease} revoked\n")
-        wait_for("the end", lambda: f"lease {lease} expired or revoked." in keeper.text())
-        wait_for("the exit", lambda: keeper.process.poll() == 0)
-    finally:
-        keeper.close()
+    wait_for("a renewal", lambda: "keepalived" in keeper.text())
+    member.kill()
+    member.start()
+    time.sleep(6)
+    check_output(ctl(member, "get", "leased"), "leased\nx\n")
+    check_output(ctl(member, "lease", "revoke", lease), f"lease {lease} revoked\n")
+    wait_for("the end", lambda: f"lease {lease} expired or revoked." in keeper.text())
+    wait_for("the exit", lambda: keeper.process.poll() == 0)
 
 
 def test_a_lease_is_given_up_when_nobody_answers_for_its_time(member):
     lease = ctl(member, "lease", "grant", "2").out.split()[1].decode()
     keepers = [Running(member, "lease", "keep-alive", lease), Running(member, "lease", "keep-alive", lease, "-w", "json")]
-    try:
-        wait_for("renewals", lambda: all("TTL" in k.text() or "ttl" in k.text() for k in keepers))
-        member.kill()
-        for keeper in keepers:
-            wait_for("its end", lambda k=keeper: k.process.poll() == 0)
-        check(keepers[0].text().endswith(f"lease {lease} expired or revoked.\n"), keepers[0].text())
-        late = ctl(member, "lease", "keep-alive", lease, "--dial-timeout=100ms")
-        expect(late, f"lease {lease} expired or revoked.\n")
-    finally:
-        for keeper in keepers:
-            keeper.close()
-        member.start()
+    wait_for("renewals", lambda: all("TTL" in k.text() or "ttl" in k.text() for k in keepers))
+    member.kill()
+    for keeper in keepers:
+        wait_for("its end", lambda k=keeper: k.process.poll() == 0)
+    check(keepers[0].text().endswith(f"lease {lease} expired or revoked.\n"), keepers[0].text())
+    late = ctl(member, "lease", "keep-alive", lease, "--dial-timeout=100ms")
+    check_output(late, f"lease {lease} expired or revoked.\n")
 
 
 def test_no_server_is_told_in_time(member):
@@ -177,19 +167,21 @@ def test_no_server_is_told_in_time(member):
     why = b"No connection: dial tcp 127.0.0.1:1: connect: connection refused\n"
     good = dead.status == 1 and dead.errors == why + b"Error: context deadline exceeded\n" and took <= 5
     check(good, f"{dead.status} {dead.errors} after {took:.1f} s")
-    expect(run(KEDGECTL, f"--endpoints=127.0.0.1:1,{member.endpoint}", "get", "none"), "")
+    check_output(run(KEDGECTL, f"--endpoints=127.0.0.1:1,{member.endpoint}", "get", "none"), "")
 
 
+@pytest.mark.quick
 def test_large_values_come_back_whole(member):
     value = os.urandom(1_400_000)
-    expect(ctl(member, "put", "large", text=value), "OK\n")
+    check_output(ctl(member, "put", "large", text=value), "OK\n")
     check(ctl(member, "get", "large", "--print-value-only").out == value + b"\n", "another value")
 
 
+@pytest.mark.quick
 def test_numbers_and_tables_of_keys(member):
     for key in ("c/1", "c/2", "c/3"):
-        expect(ctl(member, "put", key, "x", "-w", "table"), "OK\n")
-    expect(ctl(member, "get", "c/", "--prefix", "--count-only"), "3\n")
+        check_output(ctl(member, "put", key, "x", "-w", "table"), "OK\n")
+    check_output(ctl(member, "get", "c/", "--prefix", "--count-only"), "3\n")
     check(b'"count":3}' in ctl(member, "get", "c/", "--prefix", "--count-only", "-w", "json").out, "no number in JSON")
     table = run(KEDGECTL, f"--endpoints={member.endpoint}", "get", "c/2", env={"ETCDCTL_WRITE_OUT": "table"})
     check(table.status == 0 and re.search("│ +c/2 │ +x │", table.out.decode()), f"{table}")
@@ -216,13 +208,12 @@ def compare(member, args, text, differences):
         differences.append(f"{' '.join(args)} {text or ''}\n  kedgectl {ours}\n  etcdctl  {theirs}")
 
 
+@pytest.mark.etcd
 def test_prints_what_etcdctl_prints(member):
-    if not is_there(ETCDCTL):
-        raise Skipped(f"no {ETCDCTL}")
     for key, value in [("k1", "x y"), ("k2", "2"), ("k1", "x y"), ("bin", "\x01\u00ff\"q\"\n"), ("uni", "ä€😀")]:
-        expect(ctl(member, "put", key, value), "OK\n")
+        check_output(ctl(member, "put", key, value), "OK\n")
     lease = ctl(member, "lease", "grant", "1000").out.split()[1].decode()
-    expect(ctl(member, "put", "k3", "v", f"--lease={lease}"), "OK\n")
+    check_output(ctl(member, "put", "k3", "v", f"--lease={lease}"), "OK\n")
     differences = []
     for case in TWIN_CASES:
         args = [word.strip('"') for word in case.format(lease=lease, bad="1234").split()]
@@ -237,12 +228,13 @@ def test_prints_what_etcdctl_prints(member):
 
 
 def test_endpoints_may_be_quoted_and_there_may_be_none(member):
+    check_output(ctl(member, "put", "k1", "x y"), "OK\n")
     lists = [f'"{member.endpoint}"', f'"{member.endpoint}","{member.endpoint}"', "", '"']
     for text in lists:
         for args in (["get", "k1"], ["endpoint", "health"], ["endpoint", "hashkv"], ["defrag"]):
-            for program in [KEDGECTL] + [ETCDCTL] * is_there(ETCDCTL):
+            said = wanted = masked(run(KEDGECTL, f"--endpoints={text}", *args))
+            for program in [ETCDCTL] * is_there(ETCDCTL):
                 said = masked(run(program, f"--endpoints={text}", *args))
-                wanted = said if program == KEDGECTL else wanted
                 check_equal(f"{program} {text} {args}", said, wanted)
         check_equal(f"status of {text} {args}", said[0], 1 if text == '"' else 0)
     from_variable = run(KEDGECTL, "get", "k1", env={"ETCDCTL_ENDPOINTS": lists[0]})
@@ -264,25 +256,25 @@ def variable_cases():
 HEAD = ["command", "kind", "name", "shorthand", "type", "default", "env"]
 
 
-def test_every_flag_of_all_commands_has_its_variable(member):
+def test_every_flag_of_all_commands_has_its_variable(member, program):
     count = 0
     for name, value, shown in variable_cases():
         count += 1
         flags = [] if name == "ETCDCTL_ENDPOINTS" else [f"--endpoints={member.endpoint}"]
         flags += [] if name == "ETCDCTL_COMMAND_TIMEOUT" else ["--command-timeout=500ms"]
         flags += [] if name == "ETCDCTL_DEBUG" else ["--debug"]
-        for program in [KEDGECTL, ETCDCTL] if is_there(ETCDCTL) else [KEDGECTL]:
-            if program == ETCDCTL and name == "ETCDCTL_USER":  # would ask for a password
-                continue
-            said = run(program, *flags, "endpoint", "health", env={name: value}).errors.decode()
-            hidden = program == KEDGECTL and name in ("ETCDCTL_PASSWORD", "ETCDCTL_AUTH_JWT_TOKEN")
-            check(f"{name}={'xxxxx' if hidden else shown}\n" in said, f"{program}: {name}={value} was not taken:\n{said}")
+        if program == ETCDCTL and name == "ETCDCTL_USER":  # would ask for a password
+            continue
+        said = run(program, *flags, "endpoint", "health", env={name: value}).errors.decode()
+        hidden = program == KEDGECTL and name in ("ETCDCTL_PASSWORD", "ETCDCTL_AUTH_JWT_TOKEN")
+        check(f"{name}={'xxxxx' if hidden else shown}\n" in said, f"{program}: {name}={value} was not taken:\n{said}")
     check(count >= 20, f"only {count} variables")
 
 
+@pytest.mark.quick
 def test_what_is_on_the_command_line_goes_before_variables(member):
     count = 0
-    expect(ctl(member, "put", "v/k", "x"), "OK\n")
+    check_output(ctl(member, "put", "v/k", "x"), "OK\n")
     defaults = dict(line.split("=", 1) for line in ctl(member, "get", "x", "--debug").errors.decode().splitlines())
     for name, value, shown in variable_cases():
         flag = name[len("ETCDCTL_"):].lower().replace("_", "-")
@@ -299,6 +291,3 @@ def test_what_is_on_the_command_line_goes_before_variables(member):
     watch = run(KEDGECTL, f"--endpoints={member.endpoint}", "watch", "v/k", "--rev=1", "--", "sh", "-c", "exit 7", env=env)
     check_equal("watch", (watch.status, watch.out), (1, b"PUT\nv/k\nx\n"))
     check(b"exit status 7" in watch.errors and b"variable" not in watch.errors, f"{watch}")
-
-
-on_one_member(tally.scenarios(globals()))

@@ -3,59 +3,58 @@
 import os
 import shutil
 import subprocess
-import tempfile
+
+import pytest
 
 from harness import tally
-from harness.member import Member
 from harness.programs import KEDGEUTL, kedgeutl, run, said
 
+pytestmark = pytest.mark.quick
 
-def expect(what, result, status, text):
+
+def expect_result(what, result, status, text):
     good = result.status == status and text in result.out + result.errors
     tally.expect(what, good, f"expected status {status} and {text!r}, got {result}")
 
 
-def test_a_store_is_read_by_who_may_write_nothing(member):
+@pytest.fixture(autouse=True)
+def keys(member):
+    for i in range(5):
+        said(member, "put", f"k{i}", "x" * 1000)
+
+
+def test_a_store_is_read_by_who_may_write_nothing(member, folder):
     """Neither to the file nor beside it."""
+    member.stop()
     path = os.path.join(member.data, "member/snap/db")
     program = shutil.copy(KEDGEUTL, member.folder)
     who = {"user": 65534, "group": 65534, "extra_groups": []} if os.geteuid() == 0 else {}
     subprocess.run(["chmod", "-R", "a+rX,a-w", member.folder], check=True)
-    with tempfile.TemporaryDirectory() as out:
-        os.chmod(out, 0o777)
-        for command in (
-            ["check", path],
-            ["snapshot", "status", path],
-            ["hashkv", path],
-            ["snapshot", "restore", "--dry-run", path],
-            ["export", member.data, os.path.join(out, "etcd")],
-        ):
-            expect(f"{' '.join(command[:2])} by who may only read", run(program, *command, **who), 0, "")
+    os.chmod(folder, 0o777)
+    for command in (
+        ["check", path],
+        ["snapshot", "status", path],
+        ["hashkv", path],
+        ["snapshot", "restore", "--dry-run", path],
+        ["export", member.data, os.path.join(folder, "etcd")],
+    ):
+        expect_result(f"{' '.join(command[:2])} by who may only read", run(program, *command, **who), 0, "")
     subprocess.run(["chmod", "-R", "u+w", member.folder], check=True)
 
 
-def main():
-    with Member() as member:
-        member.start()
-        for i in range(5):
-            said(member, "put", f"k{i}", "x" * 1000)
-        expect("a member that runs", kedgeutl("--timeout=200ms", "check", member.data), 2, "is in use")
-        member.stop()
-        expect("a whole store", kedgeutl("check", member.data), 0, "is intact: ")
-        test_a_store_is_read_by_who_may_write_nothing(member)
-        path = os.path.join(member.data, "member/snap/db")
-        for how in ("--dry-run", f"--data-dir={member.folder}/restored"):
-            expect("a bare db", kedgeutl("snapshot", "restore", path, how), 0, "can lack the last ten seconds of writes")
-        with open(path, "r+b") as f:
-            data = f.read()
-            # All copies of it: some stand on pages that were freed since.
-            f.seek(0)
-            f.write(data.replace(b"x" * 500, b"x" * 499 + b"y"))
-        expect("a damaged row", kedgeutl("check", path), 1, "corrupt row at offset ")
-        expect("nothing", kedgeutl("check", member.data + "/nosuch"), 1, "No such file or directory")
-        expect("no folder", kedgeutl("defrag", "--data-dir="), 1, "(stat member/snap/db: no such file or directory)")
-        expect("no argument", kedgeutl("check"), 128, "requires the data directory")
-    tally.end()
-
-
-main()
+def test_check(member):
+    expect_result("a member that runs", kedgeutl("--timeout=200ms", "check", member.data), 2, "is in use")
+    member.stop()
+    expect_result("a whole store", kedgeutl("check", member.data), 0, "is intact: ")
+    path = os.path.join(member.data, "member/snap/db")
+    for how in ("--dry-run", f"--data-dir={member.folder}/restored"):
+        expect_result("a bare db", kedgeutl("snapshot", "restore", path, how), 0, "can lack the last ten seconds of writes")
+    with open(path, "r+b") as f:
+        data = f.read()
+        # All copies of it: some stand on pages that were freed since.
+        f.seek(0)
+        f.write(data.replace(b"x" * 500, b"x" * 499 + b"y"))
+    expect_result("a damaged row", kedgeutl("check", path), 1, "corrupt row at offset ")
+    expect_result("nothing", kedgeutl("check", member.data + "/nosuch"), 1, "No such file or directory")
+    expect_result("no folder", kedgeutl("defrag", "--data-dir="), 1, "(stat member/snap/db: no such file or directory)")
+    expect_result("no argument", kedgeutl("check"), 128, "requires the data directory")

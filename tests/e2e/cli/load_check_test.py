@@ -4,8 +4,8 @@ that they begin only where none of their keys are."""
 import re
 import signal
 
-from harness import tally
-from harness.member import on_one_member
+import pytest
+
 from harness.programs import KEDGECTL, begin, ended, kedgectl
 from harness.tally import check, wait_for
 
@@ -14,21 +14,21 @@ def ctl(member, *arguments):
     return kedgectl(*arguments, endpoints=member.endpoint, timeout=120, errors="replace")
 
 
-def expect(result, status, pattern):
+def check_result(result, status, pattern):
     good = result.status == status and re.fullmatch(pattern, result.out + result.errors, re.S)
     check(good, f"expected {status} and {pattern!r}, got {result}")
 
 
 def expect_no_keys(member):
-    expect(ctl(member, "get", "", "--prefix", "--keys-only"), 0, "")
+    check_result(ctl(member, "get", "", "--prefix", "--keys-only"), 0, "")
 
 
 def test_datascale_tells_the_memory_and_leaves_nothing(member):
-    expect(ctl(member, "check", "datascale", "--auto-compact", "--auto-defrag"), 0,
-           r"Start data scale check for work load \[10000 key-value pairs, 1024 bytes per key-value, 50 concurrent clients\]\.\n"
-           r"Compacting with revision \d+\nCompacted with revision \d+\n"
-           rf'Defragmenting "{member.endpoint}"\nDefragmented "{member.endpoint}"\n'
-           r"PASS: Approximate system memory used : -?\d+\.\d\d MB\.\n10000 / 10000 \[-+\] 100\.00% \d+ p/s\n")  # fmt: skip
+    check_result(ctl(member, "check", "datascale", "--auto-compact", "--auto-defrag"), 0,
+                 r"Start data scale check for work load \[10000 key-value pairs, 1024 bytes per key-value, 50 concurrent clients\]\.\n"
+                 r"Compacting with revision \d+\nCompacted with revision \d+\n"
+                 rf'Defragmenting "{member.endpoint}"\nDefragmented "{member.endpoint}"\n'
+                 r"PASS: Approximate system memory used : -?\d+\.\d\d MB\.\n10000 / 10000 \[-+\] 100\.00% \d+ p/s\n")  # fmt: skip
     expect_no_keys(member)
 
 
@@ -43,18 +43,17 @@ def test_an_interrupted_perf_judges_what_it_has_and_leaves_nothing(member):
     expect_no_keys(member)
 
 
+@pytest.mark.quick
 def test_keys_that_are_there_stay(member):
     for name, quote in (("perf", "'"), ("datascale", "")):
         prefix = f"/etcdctl-check-{name}/"
         ctl(member, "put", prefix + "mine", "x")
         text = f'Error: prefix "{prefix}" has keys. Delete with {quote}kedgectl del --prefix {prefix}{quote} first\n'
-        expect(ctl(member, "check", name), 3, re.escape(text))
-        expect(ctl(member, "del", prefix + "mine"), 0, "1\n")
+        check_result(ctl(member, "check", name), 3, re.escape(text))
+        check_result(ctl(member, "del", prefix + "mine"), 0, "1\n")
 
 
+@pytest.mark.quick
 def test_a_load_that_is_not_known_is_refused(member):
     for name in ("perf", "datascale"):
-        expect(ctl(member, "check", name, "--load=zz"), 4, re.escape("Error: unknown load option zz\n"))
-
-
-on_one_member(tally.scenarios(globals()))
+        check_result(ctl(member, "check", name, "--load=zz"), 4, re.escape("Error: unknown load option zz\n"))

@@ -1,20 +1,36 @@
 """kedgectl make-mirror between two servers, kedge and (where it has been built) etcd on either side: the keys that are there, in
 pages; what changes later, in the source's order; prefixes; a source and a destination that are gone for a while."""
 
-import base64
 import json
 import signal
 import time
 
-from harness import tally
+import pytest
+
+from harness.cluster import Stubs, pb
 from harness.member import Member
-from harness.programs import ETCD, KEDGECTL, begin, ended, is_there, kedgectl, said
+from harness.programs import ETCD, KEDGECTL, begin, ended, kedgectl, said
 from harness.tally import check, check_equal, wait_for
+
+WITH_ETCD_ON_EITHER_SIDE = pytest.mark.parametrize("source, destination", [
+    pytest.param(None, None, id="kedge-kedge"),
+    pytest.param(ETCD, None, id="etcd-kedge", marks=pytest.mark.etcd),
+    pytest.param(None, ETCD, id="kedge-etcd", marks=pytest.mark.etcd),
+], indirect=True)
+
+
+@pytest.fixture
+def source(request):
+    return Member(program=getattr(request, "param", None)).start()
+
+
+destination = source
 
 
 def content(member, prefix=""):
-    answer = json.loads(said(member, "get", prefix, "--prefix", "-w", "json"))
-    return {base64.b64decode(kv["key"]): base64.b64decode(kv.get("value", "")) for kv in answer.get("kvs", [])}
+    with Stubs(member) as s:
+        found = s.kv.Range(pb.RangeRequest(key=prefix.encode() or b"\0", range_end=prefix.encode() + b"\xff"), timeout=60).kvs
+    return {kv.key: kv.value for kv in found}
 
 
 def revision(member):
@@ -43,11 +59,11 @@ class Mirror:
         return self
 
     def __exit__(self, *_):
-        if self.process.poll() is None:
-            self.process.kill()
+        self.process.kill()
         self.process.communicate()
 
 
+@WITH_ETCD_ON_EITHER_SIDE
 def test_keys_and_changes_arrive(source, destination):
     put_many(source, "all/", 2500, 10)
     said(source, "put", "all/big", stdin="b" * 1_400_000)
@@ -58,10 +74,10 @@ def test_keys_and_changes_arrive(source, destination):
         put_many(source, "later/", 300, 1000)
         said(source, "txn", stdin='\nput all/a 1\ndel all/00200\nput all/b 2\n\n\n')
         wait_for("the changes", lambda: content(destination) == content(source))
-    said(source, "del", "", "--prefix")
-    said(destination, "del", "", "--prefix")
 
 
+@WITH_ETCD_ON_EITHER_SIDE
+@pytest.mark.quick
 def test_prefixes_are_replaced(source, destination):
     said(source, "put", "p/a/p/", "1")
     said(source, "put", "q/a", "1")
@@ -80,10 +96,10 @@ def test_prefixes_are_replaced(source, destination):
         said(destination, "del", "", "--prefix")
     with Mirror(source, destination, "--dest-prefix=all/"):
         wait_for("a prefix for all keys", lambda: content(destination) == {b"all/p/a/p/": b"1", b"all/q/a": b"1"})
-    said(source, "del", "", "--prefix")
-    said(destination, "del", "", "--prefix")
 
 
+@WITH_ETCD_ON_EITHER_SIDE
+@pytest.mark.quick
 def test_a_given_revision_copies_only_what_came_then(source, destination):
     said(source, "put", "r/old", "1")
     first = revision(source) + 1
@@ -95,10 +111,9 @@ def test_a_given_revision_copies_only_what_came_then(source, destination):
     with Mirror(source, destination, "--prefix=r/", f"--rev={first}") as mirror:
         compacted = ("Error: etcdserver: mvcc: required revision has been compacted\n", 1)
         check_equal("a compacted revision", mirror.failed(), compacted)
-    said(source, "del", "", "--prefix")
-    said(destination, "del", "", "--prefix")
 
 
+@pytest.mark.quick
 def test_large_changes_come_in_pieces(source, destination):
     put_many(source, "t/", 300, 5)
     with Mirror(source, destination, "--max-txn-ops=7"):
@@ -118,8 +133,6 @@ def test_it_goes_on_after_a_restart_of_either_side(source, destination):
             member.start()
             put_many(source, f"g/{place}/", 50, 5)
             wait_for(f"changes after restart {place}", lambda: content(destination) == content(source))
-    said(source, "del", "", "--prefix")
-    said(destination, "del", "", "--prefix")
 
 
 def test_keys_deleted_meanwhile_are_told_and_deleted_if_asked_for(source, destination):
@@ -156,27 +169,25 @@ def test_keys_deleted_meanwhile_are_told_and_deleted_if_asked_for(source, destin
         errors, status = mirror.failed()
         check(status == 1 and "are the same cluster" in errors, f"{status} {errors}")
     check_equal("keys that stay", len(content(destination)), len(expected) + 5)
-    said(destination, "del", "", "--prefix")
 
 
-def test_a_stopped_mirror_tells_where_to_go_on(source, destination):
-    for number, end in ((signal.SIGINT, -signal.SIGINT), (signal.SIGTERM, -signal.SIGTERM)):
-        said(source, "put", "h/a", "1")
-        said(source, "put", "h/b", "1")
-        with Mirror(source, destination) as mirror:
-            wait_for("the copy", lambda: content(destination) == content(source))
-            said(source, "put", "h/c", "1")
-            wait_for("a change", lambda: content(destination) == content(source))
-            time.sleep(0.1)  # its answer is on the way
-            mirror.process.send_signal(number)
-            errors, status = mirror.failed()
-        check_equal("the end", (status, errors), (end, f"To resume from here: --rev={revision(source) + 1}\n"))
-        said(source, "del", "h/b")
-        said(source, "put", "h/d", "1")
-        with Mirror(source, destination, errors.split()[-1]):
-            wait_for("what changed meanwhile", lambda: content(destination) == content(source))
-        said(source, "del", "", "--prefix")
-        said(destination, "del", "", "--prefix")
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_a_stopped_mirror_tells_where_to_go_on(source, destination, number):
+    end = -number
+    said(source, "put", "h/a", "1")
+    said(source, "put", "h/b", "1")
+    with Mirror(source, destination) as mirror:
+        wait_for("the copy", lambda: content(destination) == content(source))
+        said(source, "put", "h/c", "1")
+        wait_for("a change", lambda: content(destination) == content(source))
+        time.sleep(0.1)  # its answer is on the way
+        mirror.process.send_signal(number)
+        errors, status = mirror.failed()
+    check_equal("the end", (status, errors), (end, f"To resume from here: --rev={revision(source) + 1}\n"))
+    said(source, "del", "h/b")
+    said(source, "put", "h/d", "1")
+    with Mirror(source, destination, errors.split()[-1]):
+        wait_for("what changed meanwhile", lambda: content(destination) == content(source))
 
 
 def test_a_side_that_is_away_is_told_and_waited_for(source, destination):
@@ -196,34 +207,31 @@ def test_a_side_that_is_away_is_told_and_waited_for(source, destination):
                     member.kill()
                     if member is destination:
                         said(source, "put", "i/b", "x")
-    said(source, "del", "", "--prefix")
-    said(destination, "del", "", "--prefix")
 
 
-def test_a_history_that_is_gone_is_made_good_for(source, destination):
+@pytest.mark.parametrize("flags", [["--delete"], []], ids=["delete", "keep"])
+def test_a_history_that_is_gone_is_made_good_for(source, destination, flags):
     """The destination is away while the source forgets: with --delete all is compared again, without it's an error."""
-    for flags in (["--delete"], []):
-        said(source, "put", "j/a", "1")
-        said(source, "put", "j/b", "1")
-        with Mirror(source, destination, *flags) as mirror:
-            wait_for("the copy", lambda: content(destination) == content(source))
-            mirror.process.send_signal(signal.SIGSTOP)
-            source.kill()  # so that the mirror has to ask anew
-            source.start()
-            said(source, "del", "j/b")
-            said(source, "put", "j/a", "2")
-            said(source, "compaction", str(revision(source)))
-            mirror.process.send_signal(signal.SIGCONT)
-            if flags:
-                wait_for("the keys", lambda: content(destination) == {b"j/a": b"2"})
-                said(source, "put", "j/c", "3")
-                wait_for("a change", lambda: content(destination) == content(source))
-            else:
-                check(mirror.failed()[0].endswith("Error: etcdserver: mvcc: required revision has been compacted\n"), "no error")
-        said(source, "del", "", "--prefix")
-        said(destination, "del", "", "--prefix")
+    said(source, "put", "j/a", "1")
+    said(source, "put", "j/b", "1")
+    with Mirror(source, destination, *flags) as mirror:
+        wait_for("the copy", lambda: content(destination) == content(source))
+        mirror.process.send_signal(signal.SIGSTOP)
+        source.kill()  # so that the mirror has to ask anew
+        source.start()
+        said(source, "del", "j/b")
+        said(source, "put", "j/a", "2")
+        said(source, "compaction", str(revision(source)))
+        mirror.process.send_signal(signal.SIGCONT)
+        if flags:
+            wait_for("the keys", lambda: content(destination) == {b"j/a": b"2"})
+            said(source, "put", "j/c", "3")
+            wait_for("a change", lambda: content(destination) == content(source))
+        else:
+            check(mirror.failed()[0].endswith("Error: etcdserver: mvcc: required revision has been compacted\n"), "no error")
 
 
+@pytest.mark.quick
 def test_what_cannot_be_is_refused(source, destination):
     cases = [
         (["make-mirror"], 128, "make-mirror takes one destination argument"),
@@ -237,28 +245,3 @@ def test_what_cannot_be_is_refused(source, destination):
     for args, status, text in cases:
         result = kedgectl(*args, endpoints=source.endpoint, timeout=20)
         check(result.status == status and text in result.errors, f"{args}: expected {status} {text!r}, got {result}")
-
-
-def run_between(name, source, destination, tests):
-    try:
-        source.start()
-        destination.start()
-        for test in tests:
-            tally.scenario(test, source, destination, name=f"{test.__name__} {name}")
-    finally:
-        source.close()
-        destination.close()
-
-
-def main():
-    tests = tally.scenarios(globals())
-    run_between("from kedge to kedge", Member(), Member(), tests)
-    for name, programs in [("from etcd to kedge", (ETCD, None)), ("from kedge to etcd", (None, ETCD))]:
-        if is_there(ETCD):
-            run_between(name, *(Member(program=program) for program in programs), tests[:3])
-        else:
-            tally.skip(f"{name}: no etcd in build/interop/bin", 3)
-    tally.end()
-
-
-main()

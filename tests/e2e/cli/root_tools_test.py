@@ -3,7 +3,8 @@
 import os
 import shutil
 
-from harness import tally
+import pytest
+
 from harness.clients.gateway import b64, post
 from harness.member import Member
 from harness.programs import KEDGEUTL, run
@@ -29,9 +30,9 @@ def empty_data_dir(member):
     os.chown(member.data, USER, USER)
 
 
-def test_the_member_starts_after_each_tool(member):
-    if os.geteuid() != 0:
-        raise tally.Skipped("only root can be somebody else")
+@pytest.mark.root
+def test_the_member_starts_after_each_tool():
+    member = Member()
     member.under = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups"]
     member.program = shutil.copy(member.program, member.folder)
     os.chmod(member.folder, 0o755)
@@ -58,13 +59,3 @@ def test_the_member_starts_after_each_tool(member):
     empty_data_dir(member)
     as_root("export", restored, member.data)
     check_starts(member, "export")
-
-
-def main():
-    with Member() as member:
-        tally.scenario(test_the_member_starts_after_each_tool, member, state=member.output)
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()

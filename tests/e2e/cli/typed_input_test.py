@@ -2,13 +2,13 @@
 
 import concurrent.futures
 import os
-import pty
 import re
-import select
 import subprocess
-import tempfile
 
-from harness import certificates, programs, tally
+import pytest
+
+from harness import certificates, programs
+from harness.clients.terminal import Terminal
 from harness.cluster import Cluster, Stubs, pb, stubs
 from harness.member import Member
 from harness.ports import free_port
@@ -42,55 +42,60 @@ def add_learner(cluster, name):
 
 
 def test_member_commands_take_names():
-    with Cluster(1, "--strict-reconfig-check=false") as cluster:
-        first = cluster.start().members[0]
-        for name in ("m2", "abc"):  # the second is a valid ID too
-            other = add_learner(cluster, name)
-            identity = ids(first)[other.peer_url]
-            check(identity in cluster.change("promote", name), f"{name} was not promoted")
-            check(identity in cluster.change("update", name, f"--peer-urls={other.peer_url}"), f"{name} was not updated")
-            for target, leader in ((name, other), (first.name, first)):
-                moved = kedgectl("move-leader", target, endpoints=f"{first.endpoint},{other.endpoint}")
-                check(moved.status == 0 and cluster.leader() is leader, f"move-leader {target}: {moved}")
-            check(identity in said(first, "member", "remove", name), f"{name} was not removed")
-            check_equal("the members", list(ids(first)), [first.peer_url])
-            cluster.members.pop().close()
+    cluster = Cluster(1, "--strict-reconfig-check=false")
+    first = cluster.start().members[0]
+    for name in ("m2", "abc"):  # the second is a valid ID too
+        other = add_learner(cluster, name)
+        identity = ids(first)[other.peer_url]
+        check(identity in cluster.change("promote", name), f"{name} was not promoted")
+        check(identity in cluster.change("update", name, f"--peer-urls={other.peer_url}"), f"{name} was not updated")
+        for target, leader in ((name, other), (first.name, first)):
+            moved = kedgectl("move-leader", target, endpoints=f"{first.endpoint},{other.endpoint}")
+            check(moved.status == 0 and cluster.leader() is leader, f"move-leader {target}: {moved}")
+        check(identity in said(first, "member", "remove", name), f"{name} was not removed")
+        check_equal("the members", list(ids(first)), [first.peer_url])
+        other.process.may_exit(0)  # once it learns of its removal
+        cluster.members.pop().close()
 
 
+@pytest.mark.quick
 def test_a_word_that_selects_no_single_member_changes_nothing():
-    with Cluster(1, "--strict-reconfig-check=false", "--max-learners=3") as cluster:
-        first = cluster.start().members[0]
-        twin = add_learner(cluster, "twin")
-        twin.stop()
-        twin.name = first.name
-        twin.begin()
-        wait_for("the second m1", lambda: said(first, "member", "list").count(", m1, ") == 2)
-        cluster.change("add", "later", "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
-        before = ids(first)
-        for command in (["member", "remove"], ["member", "promote"], ["member", "update", "--peer-urls=http://127.0.0.1:1"], ["move-leader"]):
-            result = ctl(first, *command, first.name)
-            refused(result, 128, before[first.peer_url])
-            refused(result, 128, before[twin.peer_url])
-            for word in ("", "later"):  # a member that has not started has the empty name
-                refused(ctl(first, *command, word), 128, f'strconv.ParseUint: parsing "{word}": invalid syntax')
-            refused(ctl(first, *command, "1234"), 1, "Error: etcdserver: ")
-        check_equal("the members", ids(first), before)
+    cluster = Cluster(1, "--strict-reconfig-check=false", "--max-learners=3")
+    first = cluster.start().members[0]
+    twin = add_learner(cluster, "twin")
+    twin.stop()
+    twin.name = first.name
+    twin.begin()
+    wait_for("the second m1", lambda: said(first, "member", "list").count(", m1, ") == 2)
+    cluster.change("add", "later", "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
+    before = ids(first)
+    for command in (["member", "remove"], ["member", "promote"], ["member", "update", "--peer-urls=http://127.0.0.1:1"], ["move-leader"]):
+        result = ctl(first, *command, first.name)
+        refused(result, 128, before[first.peer_url])
+        refused(result, 128, before[twin.peer_url])
+        for word in ("", "later"):  # a member that has not started has the empty name
+            refused(ctl(first, *command, word), 128, f'strconv.ParseUint: parsing "{word}": invalid syntax')
+        refused(ctl(first, *command, "1234"), 1, "Error: etcdserver: ")
+    check_equal("the members", ids(first), before)
 
 
+@pytest.mark.quick
 def test_an_id_wins_over_the_same_name():
-    with Cluster(1, "--strict-reconfig-check=false", "--max-learners=2") as cluster:
-        first = cluster.start().members[0]
-        named = add_learner(cluster, "m2")
-        url = f"http://127.0.0.1:{free_port()}"
-        cluster.change("add", "later", "--learner", f"--peer-urls={url}")
-        named.stop()
-        named.name = ids(first)[url]
-        named.begin()
-        wait_for("the new name", lambda: f"{named.name}, {named.peer_url}" in said(first, "member", "list"))
-        said(first, "member", "remove", named.name)
-        check_equal("the members", set(ids(first)), {first.peer_url, named.peer_url})
+    cluster = Cluster(1, "--strict-reconfig-check=false", "--max-learners=2")
+    first = cluster.start().members[0]
+    named = add_learner(cluster, "m2")
+    url = f"http://127.0.0.1:{free_port()}"
+    cluster.change("add", "later", "--learner", f"--peer-urls={url}")
+    named.stop()
+    named.name = ids(first)[url]
+    named.begin()
+    wait_for("the new name", lambda: f"{named.name}, {named.peer_url}" in said(first, "member", "list"))
+    said(first, "member", "remove", named.name)
+    check_equal("the members", set(ids(first)), {first.peer_url, named.peer_url})
 
 
+@pytest.mark.flags("--strict-reconfig-check=false")
+@pytest.mark.quick
 def test_printed_commands_survive_a_shell(member):
     odd, url = "it's $HOME; `id`", f"http://[::1]:{free_port()}"
     settings = said(member, "member", "add", odd, "--learner", f"--peer-urls={url}")
@@ -105,6 +110,7 @@ def test_printed_commands_survive_a_shell(member):
     check_equal("the command", shell_words(re.search("Delete with (.*) first", errors)[1]), ["kedgectl", "del", "--prefix", odd])
 
 
+@pytest.mark.quick
 def test_the_empty_prefix_has_the_history_of_all_keys(member):
     for key in ("\x01first", "zlast"):
         said(member, "put", key, "v")
@@ -112,32 +118,32 @@ def test_the_empty_prefix_has_the_history_of_all_keys(member):
     check("first" in history and "zlast" in history, history)
 
 
+@pytest.mark.quick
 def test_a_misspelled_variable_gets_a_suggestion(member):
     errors = ctl(member, "get", "k", env=programs.environment(ETCDCTL_ENDPOINT="secret")).errors
     check("did you mean ETCDCTL_ENDPOINTS?" in errors and "secret" not in errors, errors)
 
 
+@pytest.mark.quick
 def test_an_interactive_watch_runs_its_command_while_it_waits_for_input(member):
     said(member, "put", "watched", "v")
-    terminal, device = pty.openpty()
-    watch = programs.begin(KEDGECTL, f"--endpoints={member.endpoint}", "watch", "-i", stdin=device, stdout=device, stderr=device)
-    shown = bytearray()
+    terminal = Terminal(KEDGECTL, f"--endpoints={member.endpoint}", "watch", "-i")
+    terminal.type("watch watched --rev 1 -- env\n")
+    terminal.expect('ETCD_WATCH_KEY="watched"', 25)
+    terminal.type("watch watched --rev 1 -- false\n")
+    check_equal("the exit after a command has failed", terminal.wait(25), 1)
 
-    def shows(text):
-        if select.select([terminal], [], [], 0)[0]:
-            shown.extend(os.read(terminal, 65536))
-        return text in shown
 
-    try:
-        os.write(terminal, b"watch watched --rev 1 -- env\n")
-        wait_for("the command's output", lambda: shows(b'ETCD_WATCH_KEY="watched"'), 25)
-        os.write(terminal, b"watch watched --rev 1 -- false\n")
-        wait_for("the exit after a command has failed", lambda: shows(b"") and watch.poll() is not None, 25)
-    finally:
-        watch.kill()
-        watch.wait()
-        os.close(terminal)
-        os.close(device)
+def start_with_authentication(directory):
+    """Returns the member, and the flags for root's certificate."""
+    authority = certificates.Authority(directory)
+    for name in ("server", "root"):
+        authority.sign(name)
+    identity = certificates.client_flags(authority, "root")
+    member = Member("--bcrypt-cost=4", *certificates.server_flags(authority), scheme="https").start()
+    for command in ("user add root:secret", "user grant-role root root", "auth enable"):
+        said(member, *identity, *command.split())
+    return member, identity
 
 
 def change_roles(member, identity):
@@ -149,8 +155,9 @@ def change_roles(member, identity):
             auth.RoleDelete(pb.AuthRoleDeleteRequest(role="passing"), timeout=60)
 
 
-def test_a_write_is_repeated_while_roles_change(member, identity, _folder):
+def test_a_write_is_repeated_while_roles_change(directory):
     """The certificate names the user, so there is no token to renew."""
+    member, identity = start_with_authentication(directory)
     puts = 0
     with concurrent.futures.ThreadPoolExecutor() as pool:
         for _ in range(2):
@@ -162,8 +169,10 @@ def test_a_write_is_repeated_while_roles_change(member, identity, _folder):
     check(f'"version":{puts},' in said(member, *identity, "get", "contended", "-w", "json"), "a put was not applied exactly once")
 
 
-def test_kedgeutl_reads_the_variables_of_kedgectl(member, identity, folder):
-    snapshot = os.path.join(folder, "snapshot.db")
+@pytest.mark.quick
+def test_kedgeutl_reads_the_variables_of_kedgectl(directory):
+    member, identity = start_with_authentication(directory)
+    snapshot = os.path.join(directory, "snapshot.db")
     said(member, *identity, "snapshot", "save", snapshot)
     said(member, *identity, "put", "new-key", "v")
     variables = {f"ETCDCTL_{name[2:].upper()}": path for name, path in (flag.split("=") for flag in identity)}
@@ -175,28 +184,3 @@ def test_kedgeutl_reads_the_variables_of_kedgectl(member, identity, folder):
     for result in (diff(), diff(ETCDCTL_WRITE_OUT="table"), diff(*identity, ETCDCTL_CACERT="/missing")):
         check(result.status == 0 and "new-key" in result.out, result)
     refused(diff(ETCDCTL_USER="root:wrong"), 2, "authentication failed")
-
-
-def main():
-    for test in (test_member_commands_take_names, test_a_word_that_selects_no_single_member_changes_nothing, test_an_id_wins_over_the_same_name):
-        tally.scenario(test)
-    with Member("--strict-reconfig-check=false") as member:
-        member.start()
-        for test in (test_printed_commands_survive_a_shell, test_the_empty_prefix_has_the_history_of_all_keys,
-                     test_a_misspelled_variable_gets_a_suggestion, test_an_interactive_watch_runs_its_command_while_it_waits_for_input):  # fmt: skip
-            tally.scenario(test, member)
-    with tempfile.TemporaryDirectory() as folder:
-        authority = certificates.Authority(folder)
-        for name in ("server", "root"):
-            authority.sign(name)
-        identity = certificates.client_flags(authority, "root")
-        with Member("--bcrypt-cost=4", *certificates.server_flags(authority), scheme="https") as member:
-            member.start()
-            for command in ("user add root:secret", "user grant-role root root", "auth enable"):
-                said(member, *identity, *command.split())
-            for test in (test_a_write_is_repeated_while_roles_change, test_kedgeutl_reads_the_variables_of_kedgectl):
-                tally.scenario(test, member, identity, folder)
-    tally.end()
-
-
-main()

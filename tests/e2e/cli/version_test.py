@@ -4,15 +4,15 @@ import os
 import re
 import shutil
 import subprocess
-import tempfile
-import urllib.request
 from pathlib import Path
 
-from harness import tally
+import pytest
+
 from harness.clients.metrics_page import Page
-from harness.member import Member
 from harness.programs import KEDGE, KEDGECTL, KEDGEUTL, ROOT, run
 from harness.tally import check, check_equal
+
+pytestmark = pytest.mark.quick
 
 VERSION = re.search(r'#define VERSION_KEDGE "(.*)"', Path(ROOT, "base/version.h").read_text())[1]
 
@@ -32,16 +32,11 @@ def test_all_programs_print_the_version_and_the_commit():
         check_equal("the version command", run(program, "version").out, result.out)
 
 
-def test_a_member_reports_them():
-    commit, member = built_commit(), Member()
-    try:
-        member.start()
-        check_equal("kedge_build_info", Page(member).value("kedge_build_info", version=VERSION, commit=commit), 1)
-        with urllib.request.urlopen(f"http://{member.endpoint}/status?format=json", timeout=60) as response:
-            status = response.read().decode()
-        check(f'"program":"kedge {VERSION} ({commit})"' in status, status)
-    finally:
-        member.close()
+def test_a_member_reports_them(member):
+    commit = built_commit()
+    check_equal("kedge_build_info", Page(member).value("kedge_build_info", version=VERSION, commit=commit), 1)
+    status = member.get("/status?format=json")
+    check(f'"program":"kedge {VERSION} ({commit})"' in status, status)
 
 
 def test_the_commit_of_a_source_tree(directory):
@@ -80,10 +75,3 @@ def test_the_commit_of_a_source_tree(directory):
     subprocess.run(["tar", "-x", "-C", exported], input=git("archive", "HEAD"), check=True)
     git("commit", "-qam", "second")
     check_equal("from git archive, inside another repository", commit(exported).out, f"{head}\n")
-
-
-tally.scenario(test_all_programs_print_the_version_and_the_commit)
-tally.scenario(test_a_member_reports_them)
-with tempfile.TemporaryDirectory() as temporary:
-    tally.scenario(test_the_commit_of_a_source_tree, temporary)
-tally.end()

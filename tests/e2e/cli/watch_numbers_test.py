@@ -5,13 +5,15 @@ import concurrent.futures
 import signal
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import programs, tally
-from harness.member import Member, on_one_member
-from harness.ports import free_port
-from harness.programs import ETCD, KEDGECTL, Running, begin, ended, is_there, kedgectl, said
-from harness.tally import Skipped, check, check_equal, wait_for
+from harness import grpc_proxy
+from harness.member import Member
+from harness.programs import ETCD, KEDGECTL, Running, begin, ended, said
+from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.quick
 
 FIRST = 100
 
@@ -60,67 +62,42 @@ def renumbered(message):
     return response.SerializeToString()
 
 
-class OfficialProxy:
-    def __init__(self, member):
-        self.folder, self.endpoint = member.folder, f"127.0.0.1:{free_port()}"
-        self.process = begin(ETCD, "grpc-proxy", "start", f"--endpoints={member.endpoint}", f"--listen-addr={self.endpoint}",
-                             stdout=programs.subprocess.DEVNULL, stderr=programs.subprocess.DEVNULL)
-        wait_for("the proxy", lambda: kedgectl("get", "x", endpoints=self.endpoint).status == 0)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait()
-
-
 def see_changes(server, member, name):
     """One watch, and several of one stream, each with its own events."""
     said(member, "put", f"{name}/a", "old")
     one, several = Running(server, "watch", f"{name}/a", "--rev=1"), Running(server, "watch", "-i")
-    try:
-        wait_for("the event", lambda: f"{name}/a\nold\n" in one.text())
-        for key in (f"{name}/a", f"{name}/b", f"{name}/c"):
-            several.say(f"watch {key} --rev=1")
-            said(member, "put", key, "new")
-            wait_for(f"the event of {key}", lambda event=f"PUT\n{key}\nnew\n": event in several.text())
-        said(member, "put", f"{name}/b", "last")
-        wait_for("the last event", lambda: several.text().endswith(f"PUT\n{name}/b\nlast\n"))
-        check_equal("events of b", several.text().count(f"\n{name}/b\n"), 2)
-    finally:
-        one.close()
-        several.close()
+    wait_for("the event", lambda: f"{name}/a\nold\n" in one.text())
+    for key in (f"{name}/a", f"{name}/b", f"{name}/c"):
+        several.say(f"watch {key} --rev=1")
+        said(member, "put", key, "new")
+        wait_for(f"the event of {key}", lambda event=f"PUT\n{key}\nnew\n": event in several.text())
+    said(member, "put", f"{name}/b", "last")
+    wait_for("the last event", lambda: several.text().endswith(f"PUT\n{name}/b\nlast\n"))
+    check_equal("events of b", several.text().count(f"\n{name}/b\n"), 2)
 
 
 def test_watches_see_their_events(member):
     with Proxy(member) as proxy:
         see_changes(proxy, member, "ours")
         progress = Running(proxy, "watch", "-i")
-        try:
-            progress.say("watch p")
-            progress.say("progress")
-            wait_for("progress", lambda: progress.text().startswith("progress notify: "))
-        finally:
-            progress.close()
+        progress.say("watch p")
+        progress.say("progress")
+        wait_for("progress", lambda: progress.text().startswith("progress notify: "))
 
 
 def test_a_watch_that_goes_on_behind_a_lost_stream_takes_its_new_number(member):
     with Proxy(member) as proxy:
         watch = Running(proxy, "watch", "-i")
-        try:
-            for name in ("x", "y"):
-                watch.say(f"watch m/{name} --rev=1")
-            said(member, "put", "m/y", "1")
-            wait_for("an event", lambda: "m/y\n1\n" in watch.text())
-            member.kill()
-            member.start()
-            said(member, "put", "m/x", "2")
-            said(member, "put", "m/y", "3")
-            wait_for("events behind the restart", lambda: "m/x\n2\n" in watch.text() and "m/y\n3\n" in watch.text())
-            check_equal("events", watch.text().count("PUT"), 3)
-        finally:
-            watch.close()
+        for name in ("x", "y"):
+            watch.say(f"watch m/{name} --rev=1")
+        said(member, "put", "m/y", "1")
+        wait_for("an event", lambda: "m/y\n1\n" in watch.text())
+        member.kill()
+        member.start()
+        said(member, "put", "m/x", "2")
+        said(member, "put", "m/y", "3")
+        wait_for("events behind the restart", lambda: "m/x\n2\n" in watch.text() and "m/y\n3\n" in watch.text())
+        check_equal("events", watch.text().count("PUT"), 3)
 
 
 def test_locks_elections_and_mirrors_work(member):
@@ -128,34 +105,24 @@ def test_locks_elections_and_mirrors_work(member):
     with Proxy(member) as proxy:
         holder = begin(KEDGECTL, f"--endpoints={proxy.endpoint}", "lock", "l")
         listener = Running(proxy, "elect", "-l", "e")
-        mirror = None
-        try:
-            check(holder.stdout.readline().startswith("l/"), "no lock")
-            waiter = begin(KEDGECTL, f"--endpoints={proxy.endpoint}", "lock", "l", "echo", "mine")
-            wait_for("the waiter", lambda: len(said(member, "get", "l/", "--prefix", "--keys-only").split()) == 2)
-            holder.send_signal(signal.SIGINT)
-            check_equal("the holder", ended(holder).status, 0)
-            check_equal("the waiter", ended(waiter), (0, "mine\n", ""))
-            leader = begin(KEDGECTL, f"--endpoints={proxy.endpoint}", "elect", "e", "me")
-            check(leader.stdout.readline().startswith("e/"), "nobody leads")
-            wait_for("the leader", lambda: listener.text().endswith("\nme\n"))
-            leader.send_signal(signal.SIGINT)
-            check_equal("the leader", ended(leader).status, 0)
-            mirror = Running(proxy, "make-mirror", other.start().endpoint)
-            for value in ("1", "2"):
-                said(member, "put", "mirrored", value)
-                wait_for("the copy", lambda v=value: said(other, "get", "mirrored") == f"mirrored\n{v}\n")
-        finally:
-            for process in filter(None, (listener, mirror)):
-                process.close()
-            other.close()
+        check(holder.stdout.readline().startswith("l/"), "no lock")
+        waiter = begin(KEDGECTL, f"--endpoints={proxy.endpoint}", "lock", "l", "echo", "mine")
+        wait_for("the waiter", lambda: len(said(member, "get", "l/", "--prefix", "--keys-only").split()) == 2)
+        holder.send_signal(signal.SIGINT)
+        check_equal("the holder", ended(holder).status, 0)
+        check_equal("the waiter", ended(waiter), (0, "mine\n", ""))
+        leader = begin(KEDGECTL, f"--endpoints={proxy.endpoint}", "elect", "e", "me")
+        check(leader.stdout.readline().startswith("e/"), "nobody leads")
+        wait_for("the leader", lambda: listener.text().endswith("\nme\n"))
+        leader.send_signal(signal.SIGINT)
+        check_equal("the leader", ended(leader).status, 0)
+        Running(proxy, "make-mirror", other.start().endpoint)
+        for value in ("1", "2"):
+            said(member, "put", "mirrored", value)
+            wait_for("the copy", lambda v=value: said(other, "get", "mirrored") == f"mirrored\n{v}\n")
 
 
+@pytest.mark.etcd
 def test_the_official_proxy(member):
-    if not is_there(ETCD):
-        raise Skipped(f"no {ETCD}")
-    with OfficialProxy(member) as proxy:
+    with grpc_proxy.Proxy(ETCD, f"--endpoints={member.endpoint}") as proxy:
         see_changes(proxy, member, "official")
-
-
-on_one_member(tally.scenarios(globals()))
