@@ -9,12 +9,14 @@ import os
 import random
 import shutil
 import time
-from contextlib import closing
 
-from harness import tally
+import pytest
+
 from harness.member import Member
-from harness.programs import ETCD, KEDGE, is_there, kedgectl, kedgeutl, said, skip_without_failpoints
+from harness.programs import ETCD, KEDGE, kedgectl, kedgeutl, said
 from harness.tally import check
+
+pytestmark = [pytest.mark.quick, pytest.mark.exposed]
 
 SAMPLES = "tests/data/etcd"
 HASH = "2571416858, 167"  # as the etcd that made the sample said
@@ -77,46 +79,41 @@ def with_auth(db):
 
 
 def test_everything_comes_along():
-    with closing(Old()) as old:
-        old.start()
-        check('"converted the etcd database"' in old.output(), old.output())
-        old.is_whole()
-        leases = said(old, "lease", "list")
-        check(all(i in leases for i in ("1111", "2222", "3333")), leases)
-        status = said(old, "endpoint", "status", "-w", "json")
-        check('"cluster_id":8738316647379730286,"member_id":9614505281519559594,"revision":167' in status, status)
-        check("s1" in said(old, "member", "list"), "the member is gone")
-        said(old, "put", "after", "x")
-        backup = os.path.join(old.folder, "backup.db")
-        said(old, "snapshot", "save", backup)
-        rows = read(backup)
-        check(b"alice" in rows and b"$2a$" in rows, "the users are gone")
-        old.stop()
-        old.start()
-        check(old.output(1000).count('"converted the etcd database"') == 1, "it was converted twice")
-        check("after" in said(old, "get", "after"), "the put is gone")
+    old = Old().start()
+    check('"converted the etcd database"' in old.output(), old.output())
+    old.is_whole()
+    leases = said(old, "lease", "list")
+    check(all(i in leases for i in ("1111", "2222", "3333")), leases)
+    status = said(old, "endpoint", "status", "-w", "json")
+    check('"cluster_id":8738316647379730286,"member_id":9614505281519559594,"revision":167' in status, status)
+    check("s1" in said(old, "member", "list"), "the member is gone")
+    said(old, "put", "after", "x")
+    backup = os.path.join(old.folder, "backup.db")
+    said(old, "snapshot", "save", backup)
+    rows = read(backup)
+    check(b"alice" in rows and b"$2a$" in rows, "the users are gone")
+    old.stop()
+    old.start()
+    check(old.output(1000).count('"converted the etcd database"') == 1, "it was converted twice")
+    check("after" in said(old, "get", "after"), "the put is gone")
 
 
 def test_authentication_goes_on():
-    with closing(Old(change=with_auth)) as old:
-        old.start()
-        check("user name is empty" in kedgectl("get", "a", endpoints=old.endpoint).errors, "a stranger was served")
+    old = Old(change=with_auth).start()
+    check("user name is empty" in kedgectl("get", "a", endpoints=old.endpoint).errors, "a stranger was served")
 
 
 def test_authentication_is_switched_off_on_demand():
-    with closing(Old("--migrate-disable-auth", change=with_auth)) as old:
-        old.start()
-        old.is_whole()
-        check("authentication is disabled: any client" in old.output(), old.output())
-        old.flags.pop()
-        old.stop()
-        old.start()
+    old = Old("--migrate-disable-auth", change=with_auth).start()
+    old.is_whole()
+    check("authentication is disabled: any client" in old.output(), old.output())
+    old.flags.pop()
+    old.stop()
+    old.start()
 
 
 def with_a_lost_root_password(member):
     """Leaves a data directory of etcd whose WAL has the entry that enabled authentication."""
-    if not is_there(ETCD):
-        raise tally.Skipped("etcd is not built")
     member.program = ETCD
     said(member.start(), "user", "add", "root:secret")
     said(member, "auth", "enable")
@@ -125,26 +122,28 @@ def with_a_lost_root_password(member):
     member.flags.append("--migrate-disable-auth")
 
 
+@pytest.mark.etcd
 def test_a_repair_keeps_the_writes_after_authentication_was_disabled():
-    with Member() as member:
-        with_a_lost_root_password(member)
-        said(member.start(), "put", "after", "x")
-        member.flags.pop()
-        member.stop()
-        os.truncate(os.path.join(member.data, "member/snap/db"), 5000)
-        check(said(member.start(), "get", "after").split() == ["after", "x"], "the put is gone")
+    member = Member()
+    with_a_lost_root_password(member)
+    said(member.start(), "put", "after", "x")
+    member.flags.pop()
+    member.stop()
+    os.truncate(os.path.join(member.data, "member/snap/db"), 5000)
+    check(said(member.start(), "get", "after").split() == ["after", "x"], "the put is gone")
 
 
-def test_authentication_is_disabled_despite_a_crash_at_each_step():
-    skip_without_failpoints()
-    for step in STEPS:
-        with Member() as member:
-            with_a_lost_root_password(member)
-            member.environment = {"GOFAIL_FAILPOINTS": f"{step}=panic"}
-            member.begin()
-            check(member.process.wait(30) == 2, f"{step} was not reached: {member.output()}")
-            member.environment = {}
-            said(member.start(), "put", "after", "x")
+@pytest.mark.etcd
+@pytest.mark.failpoints
+@pytest.mark.parametrize("step", STEPS)
+def test_authentication_is_disabled_despite_a_crash_at_each_step(step):
+    member = Member()
+    with_a_lost_root_password(member)
+    member.environment = {"GOFAIL_FAILPOINTS": f"{step}=panic"}
+    member.begin()
+    check(member.process.wait(30) == 2, f"{step} was not reached: {member.output()}")
+    member.environment = {}
+    said(member.start(), "put", "after", "x")
 
 
 def test_what_does_not_fit_is_refused_and_left_alone():
@@ -159,76 +158,71 @@ def test_what_does_not_fit_is_refused_and_left_alone():
         (Old(change=lambda db: db.replace(b"storageVersion3.7.0", b"storageVersion3.9.0")), "its storage version is 3.9.0"),
         (Old(change=lambda db: db.replace(b"storageVersion3.7.0", b"storageVersion-----")), "its storage version is \"-----\""),
     ]:
-        with closing(old):
-            old.refused(text.replace('"', '\\"'))
+        old.refused(text.replace('"', '\\"'))
 
 
 def test_etcd_34_is_refused_and_its_snapshot_taken():
     """Folder and snapshot are of Debian's etcd-server and etcd-client, 3.4.23."""
-    with closing(Old(db="etcd34.db.gz", wal="etcd34.wal", name="s34")) as old:
-        old.refused("it was written by etcd 3.4 or earlier")
-    with Member() as member:
-        backup = os.path.join(member.folder, "backup.db")
-        with open(backup, "wb") as f:
-            f.write(gzip.decompress(read(f"{SAMPLES}/etcd34-snapshot.db.gz")))
-        restored = kedgeutl("snapshot", "restore", backup, "--data-dir", member.data, "--name", member.name,
-                            "--initial-cluster", member.initial, "--initial-advertise-peer-urls", member.peer_url)
-        check(restored.status == 0, restored.errors)
-        member.start()
-        check(", 1266341094, 12" in said(member, "endpoint", "hashkv"), said(member, "endpoint", "hashkv"))
-        check("6acca208479a650f" in said(member, "lease", "list"), "the lease is gone")
+    old = Old(db="etcd34.db.gz", wal="etcd34.wal", name="s34")
+    old.refused("it was written by etcd 3.4 or earlier")
+    member = Member()
+    backup = os.path.join(member.folder, "backup.db")
+    with open(backup, "wb") as f:
+        f.write(gzip.decompress(read(f"{SAMPLES}/etcd34-snapshot.db.gz")))
+    restored = kedgeutl("snapshot", "restore", backup, "--data-dir", member.data, "--name", member.name,
+                        "--initial-cluster", member.initial, "--initial-advertise-peer-urls", member.peer_url)
+    check(restored.status == 0, restored.errors)
+    member.start()
+    check(", 1266341094, 12" in said(member, "endpoint", "hashkv"), said(member, "endpoint", "hashkv"))
+    check("6acca208479a650f" in said(member, "lease", "list"), "the lease is gone")
 
 
 def test_an_etcd_that_runs_is_left_alone():
-    with closing(Old()) as old, open(old.db, "rb") as held:
+    old = Old()
+    with open(old.db, "rb") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
         old.refused("another process has it open")
 
 
 def test_what_an_earlier_try_left_is_taken_away():
-    with closing(Old()) as old:
-        for name in ("db.tmp.etcd", "db.tmp.etcd-lock"):
-            with open(os.path.join(old.snap, name), "wb") as f:
-                f.write(b"half" * 1000)
-        os.link(old.db, os.path.join(old.snap, "db.etcd.0000000000000010"))
-        old.start()
-        old.is_whole()
+    old = Old()
+    for name in ("db.tmp.etcd", "db.tmp.etcd-lock"):
+        with open(os.path.join(old.snap, name), "wb") as f:
+            f.write(b"half" * 1000)
+    os.link(old.db, os.path.join(old.snap, "db.etcd.0000000000000010"))
+    old.start()
+    old.is_whole()
 
 
 def test_an_older_original_is_never_replaced():
-    with closing(Old()) as old:
-        for name in ("db.etcd.00000000000000c1", "db.etcd.00000000000000c1.2"):
-            with open(os.path.join(old.snap, name), "wb") as f:
-                f.write(name.encode())
-        old.start()
-        old.is_whole(kept=[f"db.etcd.00000000000000c1{end}" for end in ("", ".2", ".3")])
-        check(read(os.path.join(old.snap, "db.etcd.00000000000000c1.2")) == b"db.etcd.00000000000000c1.2", "replaced")
+    old = Old()
+    for name in ("db.etcd.00000000000000c1", "db.etcd.00000000000000c1.2"):
+        with open(os.path.join(old.snap, name), "wb") as f:
+            f.write(name.encode())
+    old.start()
+    old.is_whole(kept=[f"db.etcd.00000000000000c1{end}" for end in ("", ".2", ".3")])
+    check(read(os.path.join(old.snap, "db.etcd.00000000000000c1.2")) == b"db.etcd.00000000000000c1.2", "replaced")
 
 
 def test_a_kill_at_any_moment_leaves_it_whole():
     chance = random.Random(1)
     for _ in range(6):
-        with closing(Old()) as old:
-            for _ in range(4):
-                old.begin()
-                time.sleep(chance.random() * 0.02)
-                old.kill()
-            old.start()
-            old.is_whole()
-
-
-def test_a_crash_at_each_step_leaves_it_whole():
-    skip_without_failpoints()
-    for step in STEPS:
-        with closing(Old()) as old:
-            old.environment = {"GOFAIL_FAILPOINTS": f"{step}=panic"}
+        old = Old()
+        for _ in range(4):
             old.begin()
-            check(old.process.wait(30) == 2, f"{step} was not reached: {old.output()}")
-            old.environment = {}
-            old.start()
-            old.is_whole()
+            time.sleep(chance.random() * 0.02)
+            old.kill()
+        old.start()
+        old.is_whole()
 
 
-for each in tally.scenarios(globals()):
-    tally.scenario(each)
-tally.end()
+@pytest.mark.failpoints
+@pytest.mark.parametrize("step", STEPS)
+def test_a_crash_at_each_step_leaves_it_whole(step):
+    old = Old()
+    old.environment = {"GOFAIL_FAILPOINTS": f"{step}=panic"}
+    old.begin()
+    check(old.process.wait(30) == 2, f"{step} was not reached: {old.output()}")
+    old.environment = {}
+    old.start()
+    old.is_whole()

@@ -5,8 +5,8 @@ import glob
 import json
 import os
 
-from harness import tally
-from harness.member import Member
+import pytest
+
 from harness.programs import kedgeutl, said
 from harness.tally import check, check_equal, wait_for
 
@@ -17,7 +17,6 @@ def status(member):
 
 def downgrade(member):
     """Returns the index of an entry after the one that lowered the version."""
-    member.start()
     wait_for("version 3.7", lambda: status(member).get("storageVersion") == "3.7.0")
     said(member, "downgrade", "enable", "3.6")
     member.stop()
@@ -37,6 +36,8 @@ def check_written_for_36(data, index):
     check(b'"Value":"3.6.0"' in content and b"/raftAttributes" in content, "no version or no members in the v2 JSON")
 
 
+@pytest.mark.quick
+@pytest.mark.flags("--heartbeat-interval=10", "--election-timeout=100")
 def test_a_stop_converts_the_directory_until_the_downgrade_is_cancelled(member):
     index = downgrade(member)
     member.stop()
@@ -51,9 +52,3 @@ def test_a_stop_converts_the_directory_until_the_downgrade_is_cancelled(member):
     member.stop()
     with open(member.data + "/member/snap/db", "rb") as file:
         check(file.read(20)[16:] != b"\xed\xda\x0c\xed", "the database was converted without a downgrade")
-
-
-for test in tally.scenarios(globals()):
-    with Member("--heartbeat-interval=10", "--election-timeout=100") as one:
-        tally.scenario(test, one, state=one.output)
-tally.end()

@@ -5,20 +5,20 @@ import os
 import random
 import shutil
 import subprocess
-import tempfile
 import time
 
-from harness import tally
-from harness.member import Member
+import pytest
+
+from harness.cluster import put
 from harness.programs import KEDGEUTL, begin, kedgeutl, said
 from harness.tally import check
 
 
-def fill(member):
+@pytest.fixture
+def answers(member):
     """Some megabytes, a lease, a compaction, and a kill, so that the store lacks what the log has."""
-    member.start()
     for i in range(60):
-        said(member, "put", f"key{i % 20}", f"{i}" * 30000)
+        put(member, b"key%d" % (i % 20), b"%d" % i * 30000)
     lease = said(member, "lease", "grant", "5000").split()[1]
     said(member, "put", "leased", "x", f"--lease={lease}")
     said(member, "compact", "30", "--physical")
@@ -44,6 +44,7 @@ def hash_at_revision(answers):
     return [part.split(",")[-1] for part in answers[:1]] + list(answers[1:])
 
 
+@pytest.mark.quick
 def test_all_of_it_comes_back(member, answers, folder):
     out = os.path.join(folder, "out")
     status, text, errors = kedgeutl("export", member.data, out)
@@ -59,6 +60,7 @@ def test_all_of_it_comes_back(member, answers, folder):
     check(served(member, member.data) == back, "the folder that was exported is not what it was")
 
 
+@pytest.mark.quick
 def test_into_an_empty_folder(member, answers, folder):
     out = os.path.join(folder, "out")
     os.makedirs(out + "/export.part/member")  # an earlier try
@@ -67,7 +69,8 @@ def test_into_an_empty_folder(member, answers, folder):
     check(hash_at_revision(served(member, out)) == hash_at_revision(answers), "not the same")
 
 
-def test_refusals_make_nothing(member, _, folder):
+@pytest.mark.quick
+def test_refusals_make_nothing(member, answers, folder):
     full, out, other = (os.path.join(folder, n) for n in ("full", "out", "other"))
     os.mkdir(full)
     open(os.path.join(full, "x"), "w", encoding="ascii").close()
@@ -114,15 +117,3 @@ def test_a_kill_leaves_nothing_under_the_name(member, answers, folder):
     status, _, errors = kedgeutl("export", member.data, out)
     check(status == 0 and sorted(os.listdir(folder)) == ["out"], f"{errors} {os.listdir(folder)}")
     check(hash_at_revision(served(member, out)) == hash_at_revision(answers), "not the same")
-
-
-def main():
-    with Member() as member:
-        answers = fill(member)
-        for test in tally.scenarios(globals()):
-            with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-                tally.scenario(test, member, answers, folder)
-    tally.end()
-
-
-main()

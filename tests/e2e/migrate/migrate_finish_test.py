@@ -6,9 +6,10 @@ tests/unit/core/cluster_version_test.c has the rules, and tests/interop/migrate 
 import http.server
 import json
 import re
-import tempfile
 import threading
 import urllib.request
+
+import pytest
 
 from harness import tally
 from harness.cluster import Cluster
@@ -50,7 +51,7 @@ def wait_for_refusal(member, pattern):
     tally.wait_for(f"migrate finish fails with {pattern}", refused)
 
 
-def test_only_peers_see_the_held_version(cluster, _):
+def only_peers_see_the_held_version(cluster):
     member = cluster.members[0]
     tally.wait_for("the cluster version is 3.6", lambda: versions(member.peer_url)["etcdcluster"] == "3.6.0")
     peer, client = versions(member.peer_url), versions(f"http://{member.endpoint}")
@@ -58,14 +59,14 @@ def test_only_peers_see_the_held_version(cluster, _):
     tally.equal("the client port", (client["etcdserver"][:4], "supported" in client), ("3.7.", False))
 
 
-def test_finish_names_the_member_that_prevents_it(cluster, etcd):
+def finish_names_the_member_that_prevents_it(cluster, etcd):
     wait_for_refusal(cluster.members[0], r"Error: member (m3 \()?[0-9a-f]+\)? still runs etcd 3\.6: ")
     etcd.shutdown()
     etcd.server_close()
     wait_for_refusal(cluster.members[0], r"Error: member (m3 \()?[0-9a-f]+\)? is unreachable")
 
 
-def test_the_hold_outlasts_the_last_etcd_and_is_logged_once(cluster, _):
+def the_hold_outlasts_the_last_etcd_and_is_logged_once(cluster):
     last = cluster.members[2].start()
     tally.wait_for("the new member holds the version", lambda: versions(last.peer_url)["etcdserver"] == "3.6.0")
     for member in cluster.members:
@@ -74,19 +75,18 @@ def test_the_hold_outlasts_the_last_etcd_and_is_logged_once(cluster, _):
         tally.equal("log lines", [line["level"] for line in log.wait_for(HOLDING, 60)], ["info"])
 
 
-def test_a_restored_snapshot_is_not_held(cluster, _):
-    with Member("--unsafe-no-fsync") as member:
-        with tempfile.TemporaryDirectory() as folder:
-            saved = kedgectl("snapshot", "save", f"{folder}/s.db", endpoints=cluster.members[0].endpoint)
-            tally.equal(f"snapshot save: {saved.errors}", saved.status, 0)
-            restored = kedgeutl("snapshot", "restore", f"{folder}/s.db", f"--data-dir={member.data}", f"--name={member.name}",
-                                f"--initial-cluster={member.name}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}")
-            tally.equal(f"snapshot restore: {restored.errors}", restored.status, 0)
-        member.start()
-        tally.wait_for("the cluster version is 3.7", lambda: versions(member.peer_url)["etcdcluster"] == "3.7.0")
+def a_restored_snapshot_is_not_held(cluster, directory):
+    member = Member("--unsafe-no-fsync")
+    saved = kedgectl("snapshot", "save", f"{directory}/s.db", endpoints=cluster.members[0].endpoint)
+    tally.equal(f"snapshot save: {saved.errors}", saved.status, 0)
+    restored = kedgeutl("snapshot", "restore", f"{directory}/s.db", f"--data-dir={member.data}", f"--name={member.name}",
+                        f"--initial-cluster={member.name}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}")
+    tally.equal(f"snapshot restore: {restored.errors}", restored.status, 0)
+    member.start()
+    tally.wait_for("the cluster version is 3.7", lambda: versions(member.peer_url)["etcdcluster"] == "3.7.0")
 
 
-def test_finish_raises_the_version_through_a_follower(cluster, _):
+def finish_raises_the_version_through_a_follower(cluster):
     follower = cluster.followers()[0]
     tally.wait_for("migrate finish succeeds", lambda: finish(follower).status == 0)
     for member in cluster.members:
@@ -95,16 +95,15 @@ def test_finish_raises_the_version_through_a_follower(cluster, _):
     tally.equal("a second run", finish(follower).out.strip(), "The cluster version is already 3.7. There is no migration to finish.")
 
 
-def main():
-    with Cluster(3, "--unsafe-no-fsync") as cluster:
-        etcd = http.server.ThreadingHTTPServer(("127.0.0.1", cluster.members[2].peer_port), OldEtcd)
-        threading.Thread(target=etcd.serve_forever, args=(0.05,), daemon=True).start()
-        for member in cluster.members[:2]:
-            member.begin()
-        for member in cluster.members[:2]:
-            member.wait_ready()
-        tally.in_turn(tally.scenarios(globals()), cluster, etcd, state=cluster.last_words)
-    tally.end()
-
-
-main()
+@pytest.mark.quick
+def test_the_version_is_held_until_the_migration_is_finished(stack, directory):
+    cluster = Cluster(3, "--unsafe-no-fsync")
+    etcd = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", cluster.members[2].peer_port), OldEtcd))
+    threading.Thread(target=etcd.serve_forever, args=(0.05,), daemon=True).start()
+    stack.callback(etcd.shutdown)
+    cluster.start(*cluster.members[:2])
+    only_peers_see_the_held_version(cluster)
+    finish_names_the_member_that_prevents_it(cluster, etcd)
+    the_hold_outlasts_the_last_etcd_and_is_logged_once(cluster)
+    a_restored_snapshot_is_not_held(cluster, directory)
+    finish_raises_the_version_through_a_follower(cluster)

@@ -1,5 +1,4 @@
-"""--etcd-readable: whenever the member ends, a copy of its data directory is all that an etcd needs, as RKE2 starts it. Where the
-official one is not built, a kedge without the flag stands in: it takes the directory for etcd's too."""
+"""--etcd-readable: whenever the member ends, a copy of its data directory is all that an etcd needs, as RKE2 starts it."""
 
 import glob
 import os
@@ -9,16 +8,21 @@ import threading
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import programs, tally
-from harness.cluster import Cluster, Stubs
+from harness import programs
+from harness.cluster import Stubs
 from harness.member import Member
 from harness.programs import kedgeutl, said
 from harness.tally import check, check_equal, wait_for
 
 ON, OFTEN = "--etcd-readable=always", ["--snapshot-count=20", "--snapshot-catchup-entries=5", "--max-wals=1"]
-READER = programs.ETCD if programs.is_there(programs.ETCD) else programs.KEDGE
+
+
+@pytest.fixture
+def member():
+    return Member(ON, *OFTEN)
 
 
 def snap(member, name):
@@ -61,12 +65,14 @@ def outlive_first_segment(member):
 
 
 def rows_of_a_copy(member, *flags, prefix=b""):
-    with Member("--heartbeat-interval=10", "--election-timeout=100", *flags, program=READER, name=member.name) as reader:
+    with Member("--heartbeat-interval=10", "--election-timeout=100", *flags, program=programs.ETCD, name=member.name) as reader:
         shutil.copytree(member.data, reader.data)
         return rows(reader.start(), prefix)
 
 
-def test_a_store_becomes_readable_and_kedges_again(member):
+@pytest.mark.etcd
+def test_a_store_becomes_readable_and_kedges_again():
+    member = Member(*OFTEN)
     put(member.start(), "a", 60)
     member.kill()
     member.flags.append(ON)
@@ -89,6 +95,7 @@ def test_a_store_becomes_readable_and_kedges_again(member):
     check(not is_etcds(member) and not os.path.exists(snap(member, "tmp.store")), "something of it is left")
 
 
+@pytest.mark.etcd
 def test_kills_under_load_lose_nothing(member):
     def write(prefix):
         try:
@@ -96,7 +103,6 @@ def test_kills_under_load_lose_nothing(member):
         except grpc.RpcError:
             pass
 
-    member.flags.append(ON)
     start(member)
     for i in range(int(os.environ.get("READABLE_KILLS", 2))):
         writer = threading.Thread(target=write, args=(f"k{i % 2}",))
@@ -109,8 +115,8 @@ def test_kills_under_load_lose_nothing(member):
         check(copied == rows(member), f"the copy of round {i} differs")
 
 
+@pytest.mark.etcd
 def test_no_checkpoint_passes_the_image(member):
-    member.flags.append(ON)
     start(member)
     os.mkdir(snap(member, "tmp.image"))
     put(member, "a", 100, 1000)
@@ -123,12 +129,12 @@ def test_no_checkpoint_passes_the_image(member):
     check_equal("a copy", rows_of_a_copy(member), wanted)
 
 
+@pytest.mark.etcd
 def test_another_program_may_have_the_directory_in_between(member):
-    member.flags.append(ON)
     start(member)
     put(member, "a", 30)
     member.kill()
-    member.program, member.flags = READER, OFTEN
+    member.program, member.flags = programs.ETCD, OFTEN
     put(member.start(), "b", 60)
     wanted = rows(member)
     member.stop()
@@ -138,8 +144,8 @@ def test_another_program_may_have_the_directory_in_between(member):
     check_equal("back", rows(member), wanted)
 
 
+@pytest.mark.quick
 def test_a_damaged_store_is_made_again(member):
-    member.flags.append(ON)
     start(member)
     put(member, "a", 30)
     wanted = rows(member)
@@ -147,14 +153,14 @@ def test_a_damaged_store_is_made_again(member):
     os.truncate(snap(member, "tmp.store"), 5000)
     member.flags.append("--self-heal=off")
     member.begin()
-    member.process.wait(60)
+    check_equal("exit status", member.process.wait(60), 1)
     check(f"mv {snap(member, 'tmp.store')} {snap(member, 'db.damaged')}" in member.output(), "no advice")
     os.rename(snap(member, "tmp.store"), snap(member, "db.damaged"))
     check_equal("after it", rows(member.start()), wanted)
 
 
 def test_a_repair_does_not_disable_authentication(member):
-    member.flags += [ON, "--migrate-disable-auth"]
+    member.flags += ["--migrate-disable-auth"]
     start(member)
     outlive_first_segment(member)  # or the repair replays the WAL instead of converting the spare copy
     said(member, "user", "add", "root:secret")
@@ -166,8 +172,8 @@ def test_a_repair_does_not_disable_authentication(member):
     check("user name is empty" in programs.kedgectl("get", "a", endpoints=member.endpoint).errors, "authentication is off")
 
 
+@pytest.mark.quick
 def test_a_damaged_image_does_not_cost_the_store(member):
-    member.flags.append(ON)
     start(member)
     put(member, "a", 30)
     wanted = rows(member)
@@ -179,7 +185,9 @@ def test_a_damaged_image_does_not_cost_the_store(member):
     check(is_etcds(member), "the image was not made again")
 
 
-def a_follower_that_got_an_image(cluster):
+@pytest.mark.flags(ON, *OFTEN)
+@pytest.mark.etcd
+def test_a_follower_that_got_an_image(cluster):
     """The leader's log is cut, so checkpoints do follow the images."""
     late, leader = cluster.followers()[0], cluster.leader()
     late.stop()
@@ -193,11 +201,3 @@ def a_follower_that_got_an_image(cluster):
     start(late)
     check(not glob.glob(snap(late, "*.snap.db")), "the image stays for ever")
     cluster.same_hash()
-
-
-for test in tally.scenarios(globals()):
-    with Member(*OFTEN) as one:
-        tally.scenario(test, one, state=one.output)
-with Cluster(3, ON, *OFTEN) as three:
-    tally.scenario(a_follower_that_got_an_image, three.start(), state=three.last_words)
-tally.end()
