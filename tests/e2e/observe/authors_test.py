@@ -6,29 +6,26 @@ import base64
 import json
 import random
 import signal
-import threading
 import time
 
 import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
-from harness import tally
-from harness.cluster import Cluster
 from harness.programs import kedgectl
 from harness.tally import check, check_equal, wait_for
+from harness.writer import Writer
 
 
-class Writer(threading.Thread):
+class Author(Writer):
     """Has a name of its own as a program, and writes it into each value. What it was told is in `made`: (key, revision)."""
 
     def __init__(self, number, member):
-        super().__init__()
-        self.agent, self.random, self.member = f"writer{number}", random.Random(number), member
-        self.made, self.in_doubt, self.over = set(), 0, False
+        self.agent, self.random, self.made = f"writer{number}", random.Random(number), set()
         self.channel = grpc.insecure_channel(member.endpoint, options=[
             ("grpc.primary_user_agent", self.agent), ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_retries", 0)])
         self.kv = stubs.KVStub(self.channel)
+        super().__init__(self.change, pause=0, tolerate=grpc.RpcError)
 
     def key(self):
         return b"/w/%03d" % self.random.randrange(300)
@@ -47,22 +44,16 @@ class Writer(threading.Thread):
         puts = [pb.RequestOp(request_put=pb.PutRequest(key=key, value=self.agent.encode())) for key in keys]
         return keys, self.kv.Txn(pb.TxnRequest(success=puts), timeout=5)
 
-    def run(self):
-        while not self.over:
-            try:
-                keys, answer = self.random.choice((self.put, self.put, self.put, self.delete, self.txn))()
-                self.made.update((key.decode(), answer.header.revision) for key in keys)
-            except grpc.RpcError:
-                self.in_doubt += 1
-            time.sleep(self.random.random() / 20)
-        self.channel.close()
+    def change(self, _):
+        keys, answer = self.random.choice((self.put, self.put, self.put, self.delete, self.txn))()
+        self.made.update((key.decode(), answer.header.revision) for key in keys)
+        time.sleep(self.random.random() / 20)
 
 
 def move_leader(cluster):
     leader = cluster.leader()
     target = random.choice([m for m in cluster.members if m is not leader])
-    status = json.loads(kedgectl("endpoint", "status", "-w", "json", endpoints=target.endpoint).out)
-    kedgectl("move-leader", f"{status[0]['Status']['header']['member_id']:x}", endpoints=leader.endpoint)
+    kedgectl("move-leader", target.name, endpoints=leader.endpoint)
     wait_for("leadership moves", lambda: cluster.leader() is target, 20)
 
 
@@ -83,19 +74,15 @@ def changes_of(cluster):
     return changes
 
 
-def test_each_change_is_its_author_s(cluster):
-    writers = [Writer(i, cluster.members[i % 3]) for i in range(6)]
-    for writer in writers:
-        writer.start()
+def test_each_change_is_its_author_s(cluster, stack):
+    writers = [stack.enter_context(Author(i, cluster.members[i % 3])) for i in range(6)]
     for _ in range(3):
         time.sleep(0.7)
         move_leader(cluster)
     stand_still(cluster.leader(), 2.5)
-    time.sleep(1)
     for writer in writers:
-        writer.over = True
-    for writer in writers:
-        writer.join()
+        writer.wait_for_more(10)
+        writer.stop()
     changes = changes_of(cluster)
     told = {change: writer.agent for writer in writers for change in writer.made}
     check_equal("changes that nobody finds", sorted(set(told) - set(changes)), [])
@@ -103,15 +90,7 @@ def test_each_change_is_its_author_s(cluster):
              if not changes[change].get("agent", "").startswith(agent + " ")]
     check_equal("another one's", wrong[:5], [])
     others = {change for change in changes if change not in told}
-    print(f"{len(changes)} changes of {len(writers)} clients; {sum(w.in_doubt for w in writers)} calls ended in doubt, "
-          f"{len(others)} changes came of them")
     check(len(told) > 1000 and len({revision for _, revision in told}) > 200, f"{len(told)} changes")
-    agents = {writer.agent for writer in writers if writer.in_doubt}
+    agents = {writer.agent for writer in writers if writer.errors}
     check_equal("changes in doubt without their author",
                 [c for c in others if changes[c].get("agent", "").split(" ")[0] not in agents][:5], [])
-
-
-with Cluster(3) as cluster:
-    cluster.start()
-    tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-tally.end()

@@ -1,12 +1,14 @@
 """The console's script in Chromium: the login, refreshing in place, and a member that stops responding."""
-# Only in make prove: it needs Chromium
 
 import signal
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
 from harness.clients.browser import CHROMIUM, Browser
-from harness.member import Member
 from harness.tally import check, check_equal
+
+pytestmark = [pytest.mark.own_suite("it needs Chromium"), pytest.mark.flags("--bcrypt-cost=4")]
 
 PREFIX = "/<img src=x onerror=window.injected=1>/"
 SEES_NAMES = f"document.body.innerText.includes('{PREFIX}')"
@@ -14,9 +16,19 @@ IS_STALE = "document.body.classList.contains('stale') && !stale.hidden && docume
 IS_LIVE = "!document.body.classList.contains('stale') && stale.hidden && live.textContent == 'Live'"
 
 
-def run(member, *arguments):
-    done = programs.kedgectl(*arguments, endpoints=member.endpoint)
-    check(done.status == 0, done)
+@pytest.fixture
+def browser(member):
+    if CHROMIUM is None:
+        pytest.skip("no chromium")
+    programs.said(member, "put", PREFIX + "key", "value")
+    for command in ("user add root:s3cret", "user add guest:s3cret", "user grant-role root root", "auth enable"):
+        programs.said(member, *command.split())
+    with Browser() as browser:
+        browser.open(member.endpoint)
+        yield browser
+    errors = [e for e in browser.events if e["method"] == "Runtime.exceptionThrown" or
+              (e["method"] == "Log.entryAdded" and e["params"]["entry"]["source"] == "security")]
+    check_equal("errors", errors, [])
 
 
 def log_in(browser, user, password):
@@ -24,13 +36,14 @@ def log_in(browser, user, password):
     browser.value(f"user.value = '{user}'; password.value = '{password}'; document.querySelector('.primary').click()")
 
 
-def test_a_refused_login_says_why(member, browser):
-    browser.open(member.endpoint)
+def test_a_refused_login_says_why(browser):
     check_equal("names and the button", browser.value(f"[{SEES_NAMES}, document.getElementById('log-in').hidden]"), [False, False])
     for user, password, cause in (("root", "wrong", "invalid user ID or password"), ("guest", "s3cret", "guest does not have the root role")):
         log_in(browser, user, password)
         browser.wait_for(f"login.innerText.includes('{cause}')")
         check_equal("stored items", browser.value("sessionStorage.length"), 0)
+    log_in(browser, "root", "s3cret")
+    browser.wait_for(SEES_NAMES)
 
 
 def test_root_logs_in_and_out(member, browser):
@@ -51,8 +64,7 @@ def test_root_logs_in_and_out(member, browser):
 def test_a_token_that_is_no_longer_valid(member, browser):
     log_in(browser, "root", "s3cret")
     browser.wait_for(SEES_NAMES)
-    done = programs.kedgectl("--user=root:s3cret", "user", "passwd", "root", "--interactive=false", stdin="other\n", endpoints=member.endpoint)
-    check(done.status == 0, done)
+    programs.said(member, "--user=root:s3cret", "user", "passwd", "root", "--interactive=false", stdin="other\n")
     browser.wait_for(f"notice.innerText.includes('login has expired') && !{SEES_NAMES} && sessionStorage.length == 0")
 
 
@@ -70,7 +82,6 @@ def test_a_link_reaches_its_entry_in_the_guide(member, browser):
 
 
 def test_a_member_that_hangs_or_exits(member, browser):
-    browser.open(member.endpoint)
     browser.wait_for(IS_LIVE)
     member.process.send_signal(signal.SIGSTOP)
     browser.wait_for(IS_STALE)
@@ -80,27 +91,3 @@ def test_a_member_that_hangs_or_exits(member, browser):
     browser.wait_for(IS_STALE)
     member.start()
     browser.wait_for(IS_LIVE)
-
-
-def test_no_script_error_or_policy_violation(_member, browser):
-    errors = [e for e in browser.events if e["method"] == "Runtime.exceptionThrown" or
-              (e["method"] == "Log.entryAdded" and e["params"]["entry"]["source"] == "security")]
-    check_equal("errors", errors, [])
-
-
-def main():
-    if CHROMIUM is None:
-        tally.skip_all("no chromium")
-    member = Member("--bcrypt-cost=4")
-    try:
-        run(member.start(), "put", PREFIX + "key", "value")
-        for command in ("user add root:s3cret", "user add guest:s3cret", "user grant-role root root", "auth enable"):
-            run(member, *command.split())
-        with Browser() as browser:
-            tally.in_turn(tally.scenarios(globals()), member, browser, state=member.output)
-    finally:
-        member.close()
-    tally.end()
-
-
-main()

@@ -1,30 +1,23 @@
-# Only in make prove: it waits for reloads, listings and restarts
 """Findings that take seconds to appear or to clear, and the remaining causes of a failed link."""
 
-import contextlib
 import json
 import os
 import pathlib
 import shutil
 import signal
-import socket
 import subprocess
-import tempfile
-import threading
-import time
-import urllib.request
+
+import pytest
 
 from harness import certificates, programs, tally
 from harness.clients.findings import kinds, overview, vitals, wait_for_finding
+from harness.clients.metrics_page import Page
 from harness.cluster import Cluster
+from harness.fakes.listener import slow_link
 from harness.member import Member
-from harness.ports import free_port
 from harness.tally import check, check_equal, wait_for
 
-
-def closing(stack, thing):
-    stack.callback(thing.close)
-    return thing
+pytestmark = pytest.mark.slow("it waits for reloads, listings and restarts")
 
 
 def link(member):
@@ -36,19 +29,19 @@ def wait_for_cause(member, cause):
     check(tally.until(lambda: link(member).get("cause") == cause, 60, pause=0.2), f"expected {cause}: {link(member)}")
 
 
-def test_an_expired_certificate_and_its_renewal(directory, stack):
+def test_an_expired_certificate_and_its_renewal(directory):
     authority = certificates.Authority(directory)
     authority.sign("server", days=-1)
-    member = closing(stack, Member(*certificates.server_flags(authority), scheme="https")).start()
+    member = Member(*certificates.server_flags(authority), scheme="https").start()
     wait_for_finding(member, "certificate-expired")
     authority.sign("server")
     wait_for("the renewal clears it", lambda: "certificate-expired" not in kinds(member))
 
 
-def test_backups_that_fail_and_recover(directory, stack):
+def test_backups_that_fail_and_recover(directory):
     destination = os.path.join(directory, "backups")
     os.mkdir(destination)
-    member = closing(stack, Member(f"--backup-dir={destination}", "--backup-schedule=@yearly", "--backup-log=1s")).start()
+    member = Member(f"--backup-dir={destination}", "--backup-schedule=@yearly", "--backup-log=1s").start()
     wait_for("a backup and a span", lambda: programs.said(member, "put", "k", "v") and vitals(member)["backups"].get("spans"))
     check(vitals(member)["backups"]["stored"], "the backup is listed")
     os.rename(destination, destination + ".away")
@@ -62,19 +55,19 @@ def test_backups_that_fail_and_recover(directory, stack):
     wait_for("the cluster is healthy", lambda: overview(member)["healthy"])
 
 
-def test_a_backup_directory_that_was_emptied(directory, stack):
+def test_a_backup_directory_that_was_emptied(directory):
     destination = os.path.join(directory, "backups")
     os.mkdir(destination)
-    member = closing(stack, Member(f"--backup-dir={destination}")).start()
+    member = Member(f"--backup-dir={destination}").start()
     wait_for("a backup", lambda: programs.kedgectl("backup", "now", endpoints=member.endpoint).status == 0)
     shutil.rmtree(destination)
     os.mkdir(destination)
     wait_for("it is noticed", lambda: "is mounted" in vitals(member)["backups"].get("destination_error", ""))
 
 
-def test_a_refused_certificate_with_a_quorum(directory, stack):
+def test_a_refused_certificate_with_a_quorum(directory):
     ours, theirs = certificates.Authority(directory, "ours"), certificates.Authority(directory, "theirs")
-    cluster = closing(stack, Cluster(3, scheme="https"))
+    cluster = Cluster(3, scheme="https")
     for member, authority in zip(cluster.members, (ours, ours, theirs), strict=True):
         authority.sign(member.name)
         member.flags += certificates.server_flags(authority, member.name)
@@ -82,7 +75,7 @@ def test_a_refused_certificate_with_a_quorum(directory, stack):
     wait_for_finding(cluster.members[0], "peer-certificate-refused")
 
 
-def test_an_intermediate_counts_and_a_replaced_ca_does_not(directory, stack):
+def test_an_intermediate_counts_and_a_replaced_ca_does_not(directory):
     def ca(name, days, *signer):
         path = os.path.join(directory, name)
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", str(days),
@@ -95,19 +88,18 @@ def test_an_intermediate_counts_and_a_replaced_ca_does_not(directory, stack):
     with open(authority.sign("server", days=300)[0], "a") as chain:
         chain.write(intermediate)
     trust = [f"--{side}trusted-ca-file={directory}/trusted.crt" for side in ("", "peer-")]
-    member = closing(stack, Member(*certificates.server_flags(authority), *trust, scheme="https")).start()
+    member = Member(*certificates.server_flags(authority), *trust, scheme="https").start()
     wait_for_finding(member, "certificate-expiring")
     check("CN=issuing" in overview(member)["sentence"], overview(member)["findings"])
-    with urllib.request.urlopen(f"{member.pages}/metrics") as page:
-        days = [float(row.split()[1]) for row in page if row.startswith(b"kedge_certificate_days_left")]
+    days = [value for name, _, value in Page(member).rows if name == "kedge_certificate_days_left"]
     check(len(days) == 2 and all(9.9 < left <= 10 for left in days), days)
 
 
-def test_a_peer_that_rejects_this_certificate(directory, stack):
+def test_a_peer_that_rejects_this_certificate(directory):
     ours, theirs = certificates.Authority(directory, "ours"), certificates.Authority(directory, "theirs")
     ours.sign("m1")
     theirs.sign("m2")
-    first, second = closing(stack, Cluster(2, scheme="https")).members
+    first, second = Cluster(2, scheme="https").members
     first.flags += [*certificates.server_flags(ours, "m1"), f"--peer-trusted-ca-file={theirs.certificate}"]
     second.flags += certificates.server_flags(theirs, "m2")
     first.begin()
@@ -116,18 +108,18 @@ def test_a_peer_that_rejects_this_certificate(directory, stack):
     wait_for("the error is the peer's", lambda: link(first).get("error", "").startswith("remote error"))
 
 
-def test_tls_against_plain_text(directory, stack):
+def test_tls_against_plain_text(directory):
     authority = certificates.Authority(directory)
     authority.sign("server")
-    first, second = closing(stack, Cluster(2, *certificates.server_flags(authority), scheme="https")).members
+    first, second = Cluster(2, *certificates.server_flags(authority), scheme="https").members
     second.flags.append(f"--listen-peer-urls=http://127.0.0.1:{second.peer_port}")
     first.begin()
     second.begin()
     wait_for_cause(first, "PROTOCOL")
 
 
-def test_a_peer_of_another_cluster(_, stack):
-    first, second = closing(stack, Cluster(2)).members
+def test_a_peer_of_another_cluster():
+    first, second = Cluster(2).members
     second.initial = f"{second.name}={second.peer_url}"
     first.begin()
     wait_for_cause(first, "NOT_LISTENING")
@@ -137,8 +129,7 @@ def test_a_peer_of_another_cluster(_, stack):
     wait_for_cause(first, "NO_RESPONSE")
 
 
-def test_a_clean_stop_is_no_finding_and_a_crash_is(_, stack):
-    cluster = closing(stack, Cluster(3)).start()
+def test_a_clean_stop_is_no_finding_and_a_crash_is(cluster):
     asked, other = cluster.followers()
     wait_for("the cluster is healthy", lambda: overview(asked)["healthy"])
     other.stop()
@@ -153,9 +144,9 @@ def test_a_clean_stop_is_no_finding_and_a_crash_is(_, stack):
     wait_for_finding(asked, "member-down")
 
 
-def test_a_learner(_, stack):
-    cluster = closing(stack, Cluster(1)).start()
-    learner = closing(stack, cluster.joining())
+def test_a_learner():
+    cluster = Cluster(1).start()
+    learner = cluster.joining()
     cluster.change("add", learner.name, "--learner", f"--peer-urls={learner.peer_url}")
     learner.begin()
     for member in (cluster.members[0], learner):
@@ -164,18 +155,17 @@ def test_a_learner(_, stack):
     check(refused.status != 0, f"other commands get etcd's refusal: {refused}")
 
 
-def test_tls_and_authentication_without_a_quorum(directory, stack):
+def test_tls_and_authentication_without_a_quorum(directory):
     authority = certificates.Authority(directory)
     for name in ("server", "root"):
         authority.sign(name)
     root = certificates.client_flags(authority, "root")
-    cluster = closing(stack, Cluster(2, *certificates.server_flags(authority), scheme="https")).start()
+    cluster = Cluster(2, *certificates.server_flags(authority), scheme="https").start()
     first = cluster.members[0]
     url = f"https://{first.endpoint}"
     for command in ("user add root --no-password", "role add root", "user grant-role root root", "auth enable"):
         check_equal(command, programs.kedgectl(*root, *command.split(), endpoints=url).status, 0)
-    for member in cluster.members:
-        member.kill()
+    cluster.kill()
     first.begin()
     wait_for("kedgectl status", lambda: "No leader" in programs.kedgectl(*root, "status", endpoints=url).out)
     for version in ("--http1.1", "--http2"):
@@ -184,38 +174,10 @@ def test_tls_and_authentication_without_a_quorum(directory, stack):
         check("No leader" in page.stdout, page)
 
 
-def relay_that_delays_reads(stack, member, seconds):
-    """Returns an endpoint that forwards to the member, but holds back the read with which kedgectl status tries the cluster."""
-    listener = stack.enter_context(socket.create_server(("127.0.0.1", free_port())))
-
-    def forward(source, target):
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                time.sleep(seconds if b"\x06health" in data else 0)
-                target.sendall(data)
-
-    def accept():
-        with contextlib.suppress(OSError):
-            while True:
-                ends = listener.accept()[0], socket.create_connection(("127.0.0.1", member.port))
-                for pair in (ends, ends[::-1]):
-                    threading.Thread(target=forward, args=pair, daemon=True).start()
-
-    threading.Thread(target=accept, daemon=True).start()
-    return f"127.0.0.1:{listener.getsockname()[1]}"
-
-
-def test_a_read_that_is_slow_or_fails_although_the_members_are_healthy(_, stack):
-    member = closing(stack, Member())
-    member.start()
+@pytest.mark.parametrize("seconds, expected", [(0.5, ("read-slow", "warning")), (60, ("read-failed", "critical"))])
+def test_a_read_that_is_slow_or_fails_although_the_members_are_healthy(member, seconds, expected):
     wait_for("health", lambda: overview(member).get("healthy"))
-    for seconds, expected in ((0.5, ("read-slow", "warning")), (60, ("read-failed", "critical"))):
-        result = programs.kedgectl("status", "-w", "json", endpoints=relay_that_delays_reads(stack, member, seconds))
-        found = [(finding["kind"], finding["severity"]) for finding in json.loads(result.out)["findings"]]
-        check_equal("the exit status and the findings", (result.status, found), (1, [expected]))
-
-
-for test in tally.scenarios(globals()):
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory, contextlib.ExitStack() as cleanup:
-        tally.scenario(test, directory, cleanup)
-tally.end()
+    endpoint = slow_link(member, lambda data: seconds if b"\x06health" in data else 0)  # the key that kedgectl status reads
+    result = programs.kedgectl("status", "-w", "json", endpoints=endpoint)
+    found = [(finding["kind"], finding["severity"]) for finding in json.loads(result.out)["findings"]]
+    check_equal("the exit status and the findings", (result.status, found), (1, [expected]))

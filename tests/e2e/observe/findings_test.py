@@ -3,11 +3,12 @@
 import contextlib
 import os
 import socket
-import tempfile
-import urllib.request
 
-from harness import certificates, programs, tally
+import pytest
+
+from harness import certificates, programs
 from harness.clients.findings import kinds, overview, vitals, wait_for_finding
+from harness.clients.metrics_page import Page
 from harness.cluster import Cluster
 from harness.member import Member
 from harness.tally import check, check_equal, wait_for
@@ -15,36 +16,32 @@ from harness.tally import check, check_equal, wait_for
 QUICK = ("--heartbeat-interval=25", "--election-timeout=250")
 
 
-def test_a_ca_that_expires_before_the_certificate(directory, stack):
+@pytest.mark.quick
+def test_a_ca_that_expires_before_the_certificate(directory):
     authority = certificates.Authority(directory)  # for two days
     authority.sign("server", days=300)
-    member = Member(*certificates.server_flags(authority), *QUICK, "--cluster-name=orders", scheme="https")
-    stack.callback(member.close)
-    member.start()
+    member = Member(*certificates.server_flags(authority), *QUICK, "--cluster-name=orders", scheme="https").start()
     wait_for_finding(member, "certificate-expiring")
     said = vitals(member)
     check_equal("the cluster's name", said["cluster_name"], "orders")
     check_equal("the certificates", [(c["use"], c.get("position", "LEAF"), c["subject"]) for c in said["certificates"]],
                 [(use, *rest) for use in ("client", "peer") for rest in (("LEAF", "CN=server"), ("CA", "CN=ca"))])
-    with urllib.request.urlopen(f"{member.pages}/metrics") as page:
-        days = [float(row.split()[1]) for row in page if row.startswith(b"kedge_certificate_days_left")]
+    days = [value for name, _, value in Page(member).rows if name == "kedge_certificate_days_left"]
     check(len(days) == 2 and all(1.9 < left <= 2 for left in days), days)
     wait_for("the log names the CA", lambda: '"subject":"CN=ca"' in member.output(500))
 
 
-def test_a_backup_directory_that_is_gone(directory, stack):
+@pytest.mark.quick
+def test_a_backup_directory_that_is_gone(directory):
     destination = os.path.join(directory, "backups")
     os.mkdir(destination)
-    member = Member(f"--backup-dir={destination}", *QUICK)
-    stack.callback(member.close)
-    member.start()
+    member = Member(f"--backup-dir={destination}", *QUICK).start()
     os.rmdir(destination)
     wait_for_finding(member, "backup-destination-unavailable")
 
 
-def test_peers_that_refuse_each_other(directory, stack):
+def test_peers_that_refuse_each_other(directory):
     cluster = Cluster(3, scheme="https")
-    stack.callback(cluster.close)
     for member in cluster.members[:2]:
         authority = certificates.Authority(directory, f"ca-{member.name}")
         authority.sign(member.name)
@@ -56,13 +53,11 @@ def test_peers_that_refuse_each_other(directory, stack):
     wait_for("the sentence has the cause", lambda: "certificate is refused" in overview(asked)["sentence"])
 
 
-def test_tls_files_that_cannot_be_loaded(directory, stack):
+def test_tls_files_that_cannot_be_loaded(directory):
     authority = certificates.Authority(directory)
     authority.sign("server")
     authority.sign("next")
-    member = Member(*certificates.server_flags(authority), *QUICK, scheme="https")
-    stack.callback(member.close)
-    member.start()
+    member = Member(*certificates.server_flags(authority), *QUICK, scheme="https").start()
 
     def wait_for_error(text):
         wait_for(text, lambda: text in vitals(member).get("certificate_error", ""), pause=0.1)
@@ -77,9 +72,8 @@ def test_tls_files_that_cannot_be_loaded(directory, stack):
     check_equal("the certificate in use", vitals(member)["certificates"][0]["subject"], "CN=next")
 
 
-def test_a_start_without_a_quorum(_, stack):
+def test_a_start_without_a_quorum(stack):
     cluster = Cluster(2, *QUICK)
-    stack.callback(cluster.close)
     first, second = cluster.members
     first.begin()
     wait_for_finding(first, "no-leader")
@@ -98,9 +92,3 @@ def test_a_start_without_a_quorum(_, stack):
     second.begin()
     check(waiting.recv(100).startswith(b"HTTP/1.1 200"), "the request is served once the member is ready")
     check_equal("and so is HTTP/2, with a SETTINGS frame", grpc.recv(100)[3], 4)
-
-
-for test in tally.scenarios(globals()):
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory, contextlib.ExitStack() as cleanup:
-        tally.scenario(test, directory, cleanup)
-tally.end()

@@ -2,33 +2,27 @@
 notices. Three members; the controller, its neighbours and whoever looks ask one each."""
 
 import json
-import os
-import pty
 import re
-import select
-import subprocess
-import threading
-import time
-import urllib.request
 
-import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import programs, tally
-from harness.cluster import Cluster, Stubs
+from harness import programs
+from harness.clients.terminal import Terminal
+from harness.cluster import Stubs
 from harness.programs import ctl
 from harness.tally import equal, expect, wait
+from harness.writer import Writer
 
 REPORTS = "/registry/kyverno.io/admissionreports/"
 PAGES = {"3": "ANSWERS/S", "4": "ONE OF THEM", "5": "WHAT HAPPENED", "1": "Members", "2": "KEYS THAT BEGIN"}
 
 
-class Flood(threading.Thread):
-    """Creates reports as an API server does, until it is refused: so many at a time."""
+class Flood(Writer):
+    """Creates reports as an API server does, until it is refused: fifty at a time."""
 
-    def __init__(self, member, at_once=50):
-        super().__init__()
-        self.member, self.at_once, self.created, self.refused, self.over = member, at_once, 0, "", False
+    def __init__(self, stubs):
+        self.stubs, self.created, self.refused = stubs, 0, ""
+        super().__init__(self.create, pause=0.001)
 
     def creation(self, number):
         key = f"{REPORTS}ns/r{number}".encode()
@@ -36,78 +30,48 @@ class Flood(threading.Thread):
         return pb.TxnRequest(compare=[absent], success=[pb.RequestOp(request_put=pb.PutRequest(key=key, value=b"report"))],
                              failure=[pb.RequestOp(request_range=pb.RangeRequest(key=key))])
 
-    def run(self):
-        with Stubs(self.member) as stubs:
-            while not self.refused and not self.over:
-                asked = [stubs.kv.Txn.future(self.creation(self.created + i)) for i in range(self.at_once)]
-                errors = [call.exception() for call in asked]
-                self.created += errors.count(None)
-                self.refused = next((error.details() for error in errors if error is not None), "")
+    def create(self, _):
+        if not self.refused:
+            asked = [self.stubs.kv.Txn.future(self.creation(self.created + i)) for i in range(50)]
+            errors = [call.exception() for call in asked]
+            self.created += errors.count(None)
+            self.refused = next((error.details() for error in errors if error is not None), "")
 
 
-class Neighbour(threading.Thread):
-    """Updates an object again and again, and reads it; notes how long each update takes, and whatever is not as it should be."""
+class Neighbour(Writer):
+    """Updates an object again and again, and reads it. A call that is refused fails the test."""
 
-    def __init__(self, member):
-        super().__init__()
-        self.member, self.took, self.wrong, self.over = member, [], [], False
+    def __init__(self, stubs):
+        self.stubs = stubs
+        super().__init__(self.update, pause=0.005)
 
-    def run(self):
-        key, revision = b"/registry/pods/ns/p0", 0
-        with Stubs(self.member) as stubs:
-            while not self.over:
-                begun = time.monotonic()
-                try:
-                    written = stubs.kv.Put(pb.PutRequest(key=key, value=b"pod"), timeout=20).header.revision
-                    self.took.append(time.monotonic() - begun)
-                    read = stubs.kv.Range(pb.RangeRequest(key=key), timeout=20).kvs[0].mod_revision
-                    if not revision < written == read:
-                        self.wrong.append(f"written at {written} after {revision}, read at {read}")
-                    revision = written
-                except grpc.RpcError as error:
-                    self.wrong.append(f"{error.code().name}: {error.details()}")
-                time.sleep(0.005)
-
-    def half(self):
-        """So many milliseconds, or less, half of them took."""
-        return 1000 * sorted(self.took)[len(self.took) // 2]
+    def update(self, number):
+        key, revision = b"/registry/pods/ns/p0", self.acknowledged.get(number - 1, 0)
+        written = self.stubs.put(key, b"pod", timeout=20)
+        read = self.stubs.kv.Range(pb.RangeRequest(key=key), timeout=20).kvs[0].mod_revision
+        expect("its neighbour's calls are in order", revision < written == read, f"written at {written} after {revision}, read at {read}")
+        return written
 
 
-def screen(member, seconds):
+def screen(member):
     """What `top` draws on a terminal of 80 x 24 before q ends it, and how it ended."""
-    terminal, its_side = pty.openpty()  # a fork of this process may wait for ever for the threads of grpc
-    top = subprocess.Popen([programs.KEDGECTL, f"--endpoints={member.endpoint}", "top", "--interval=300ms"],
-                           stdin=its_side, stdout=its_side, stderr=its_side, env={**programs.environment(), "TERM": "vt100"})
-    os.close(its_side)
-    drawn, end = b"", time.monotonic() + seconds
-    while time.monotonic() < end:
-        if select.select([terminal], [], [], 0.1)[0]:
-            drawn += os.read(terminal, 65536)
-    os.write(terminal, b"s")
-    for page in PAGES:
-        os.write(terminal, page.encode())
-        time.sleep(0.2)
-    os.write(terminal, b"q")
-    while True:
-        try:
-            more = os.read(terminal, 65536)
-        except OSError:
-            break
-        if not more:
-            break
-        drawn += more
-    return drawn.decode(), top.wait()
+    top = Terminal(programs.KEDGECTL, f"--endpoints={member.endpoint}", "top", "--interval=300ms", env=programs.environment(TERM="vt100"))
+    for _ in range(2):
+        top.expect(REPORTS)
+    top.type("s")
+    for page, title in PAGES.items():
+        top.type(page)
+        top.expect(title)
+    top.type("q")
+    ended = top.wait()
+    return top.read(), ended
 
 
-def test(cluster):
+def test_top_names_a_flood_and_a_quota_stops_it(cluster, stack):
     member, second, third = cluster.members
     for i in range(3):
         ctl(member, "put", f"/registry/pods/ns/p{i}", "pod")
-    neighbour, flood = Neighbour(third), Flood(second)
-    neighbour.start()
-    time.sleep(1)
-    calm = len(neighbour.took)
-    flood.start()
+    neighbour, flood = stack.enter_context(Neighbour(Stubs(third))), stack.enter_context(Flood(Stubs(second)))
     wait("the flood has begun", lambda: flood.created > 500)
     status, out, _ = ctl(member, "top", "--by=writes")
     first = (out.splitlines() + ["", ""])[1]
@@ -124,7 +88,7 @@ def test(cluster):
     watcher.communicate()
     out = ctl(member, "top", "--by=events")[1]
     expect("and what has happened, as each member saw it", out.count("became leader in term") >= 3 and second.name in out, out)
-    drawn, ended = screen(member, 1.5)
+    drawn, ended = screen(member)
     frames = drawn.split("\x1b[H\x1b[J")[1:]
     lines = [line for frame in frames for line in re.sub("\x1b\\[[?0-9]*[a-zA-Z]", "", frame).split("\r\n")]
     expect("it is drawn again and again", len(frames) >= 2 and REPORTS in drawn, drawn)
@@ -135,14 +99,10 @@ def test(cluster):
     status, out, error = ctl(member, "quota", "set", "/registry/kyverno.io/", f"--keys={flood.created + 3000}")
     expect("a quota is set", status == 0 and "keys (quota:" in out, out + error)
     wait("it stops the flood", lambda: flood.refused)
-    flood.over = neighbour.over = True
-    flood.join()
-    neighbour.join()
+    flood.stop()
+    neighbour.stop()
     expect("and says which quota", "quota of /registry/kyverno.io/ reached: cannot create keys" in flood.refused, flood.refused)
-    print(f"{flood.created} reports; half of the neighbour's updates took {neighbour.half():.1f} ms, and "
-          f"{1000 * max(neighbour.took[:calm]):.1f} at most before the flood, {1000 * max(neighbour.took[calm:]):.1f} in it")
-    equal("none of its neighbour's calls was refused, or came out of order", neighbour.wrong, [])
-    expect("its neighbour goes on", len(neighbour.took) > calm + 20, neighbour.took)
+    expect("its neighbour goes on", len(neighbour.acknowledged) > 20, neighbour.acknowledged)
     equal("others go on", ctl(member, "put", "/registry/pods/ns/new", "pod")[0], 0)
     equal("what is there can be changed", ctl(member, "put", f"{REPORTS}ns/r0", "finalizers gone")[0], 0)
     equal("and deleted", ctl(member, "del", f"{REPORTS}ns/r0")[1], "1\n")
@@ -158,13 +118,4 @@ def test(cluster):
     expect("quota list has it", status == 0 and out.rstrip().endswith("/registry/kyverno.io/"), out)
     equal("it is taken back", ctl(member, "quota", "rm", "/registry/kyverno.io/")[0], 0)
     equal("and new keys come in again", ctl(member, "put", f"{REPORTS}ns/more", "report")[0], 0)
-
-    def rows():
-        with urllib.request.urlopen(f"http://{member.endpoint}/metrics", timeout=5) as page:
-            return page.read().decode()
-    wait("the metrics have the groups", lambda: f'kedge_prefix_keys{{prefix="{REPORTS}"' in rows(), 10)
-
-
-with Cluster(3).start() as members:
-    test(members)
-tally.end()
+    wait("the metrics have the groups", lambda: f'kedge_prefix_keys{{prefix="{REPORTS}"' in member.get("/metrics"), 10)

@@ -5,8 +5,10 @@ import re
 import signal
 import time
 
-from harness import programs, tally
-from harness.cluster import Cluster
+import pytest
+
+from harness import programs
+from harness.cluster import id_of
 from harness.programs import ctl
 from harness.tally import equal, expect, wait
 
@@ -30,13 +32,12 @@ def write(cluster, seen, count, order):
             seen[revision] = "deleted" if command[0] == "del" else "written"
 
 
-def test(cluster):
+def test_each_write_is_found_with_its_author_and_its_time(cluster):
     seen, order = {}, random.Random(4)
     write(cluster, seen, 30, order)
     first, leader = len(seen), cluster.leader()
     target = next(m for m in cluster.members if m is not leader)
-    status = ctl(target, "endpoint", "status", "-w", "json")
-    member_id = re.search(r'"member_id":(\d+)', status.out)[1]
+    member_id = id_of(target)
     equal("leadership moves", ctl(leader, "move-leader", f"{int(member_id):x}").status, 0)
     wait("there is another leader", lambda: cluster.leader() is target)
     write(cluster, seen, 30, order)
@@ -66,17 +67,31 @@ def test(cluster):
     _, lines = history(cluster, "/h/", "--prefix", "--limit=1000")
     equal("times outlive all members", {int(line[1]): line[2] for line in lines}, times)
 
+    cluster.members[0].kill()
+    result, lines = history(cluster, "/h/", "--prefix", "--limit=1000")
+    expect("without one member its part is missing, and that is said",
+           len(lines) == len(seen) and "is missing" in result.errors, result.errors)
+
+
+@pytest.mark.quick
+def test_a_large_transaction(cluster):
+    leader = cluster.leader()
     operations = "".join(f"put /many/{i:03} x\n" for i in range(100))
     equal("a txn of 100 operations", programs.kedgectl("txn", stdin=f"\n{operations}\n\n", endpoints=leader.endpoint).status, 0)
     _, lines = history(cluster, "/many/", "--prefix", "--limit=1000")
     equal("each of them has its author", [line[4].startswith("kedgectl from 127.0.0.1:") for line in lines], [True] * 100)
 
+
+def test_a_key_whose_lease_expires(cluster):
+    leader = cluster.leader()
     lease = ctl(leader, "lease", "grant", "2").out.split()[1]
     equal("a key with a lease", ctl(leader, "put", f"--lease={lease}", "/leased", "1").status, 0)
     wait("it goes with it", lambda: ctl(leader, "get", "/leased").out == "", 20)
     _, lines = history(cluster, "/leased")
     expect("nobody deleted it: it had a lease", len(lines) == 2 and lines[0] and lease in lines[0][4], lines)
 
+
+def test_a_write_whose_client_gave_up(cluster):
     asked = cluster.leader()
     others = [member for member in cluster.members if member is not asked]
     for member in others:
@@ -87,17 +102,3 @@ def test(cluster):
     wait("its write comes all the same", lambda: ctl(asked, "get", "/doubt").out != "", 20)
     _, lines = history(cluster, "/doubt")
     expect("with its author", len(lines) == 1 and lines[0] and lines[0][4].startswith("kedgectl from"), lines)
-
-    cluster.members[0].kill()
-    result, lines = history(cluster, "/h/", "--prefix", "--limit=1000")
-    expect("without one member its part is missing, and that is said",
-           len(lines) == len(seen) and "is missing" in result.errors, result.errors)
-
-
-members = Cluster(3).start()
-try:
-    test(members)
-finally:
-    for each in members.members:
-        each.stop()
-tally.end()

@@ -5,9 +5,12 @@ import gzip
 import json
 import os
 
-from harness import tally
+import pytest
+
 from harness.member import Member
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.quick
 
 
 def lines_of(path):
@@ -15,7 +18,8 @@ def lines_of(path):
         return [json.loads(line) for line in file]
 
 
-def test_every_output_has_every_line(member):
+def test_every_output_has_every_line():
+    member = Member()
     path = os.path.join(member.folder, "e.log")
     member.flags.append(f"--log-outputs={path},stderr")
     member.start()
@@ -25,7 +29,8 @@ def test_every_output_has_every_line(member):
     check_equal("stderr", here[-len(there):], there)
 
 
-def test_the_last_words_of_a_bad_start_are_there(member):
+def test_the_last_words_of_a_bad_start_are_there():
+    member = Member()
     path = os.path.join(member.folder, "e.log")
     member.flags += [f"--log-outputs={path}", "--max-txn-ops=1", "--election-timeout=60000"]
     member.begin()
@@ -33,7 +38,8 @@ def test_the_last_words_of_a_bad_start_are_there(member):
     check("failed to verify flags" in lines_of(path)[-1]["msg"], lines_of(path)[-1])
 
 
-def test_a_full_file_gets_another_name(member):
+def test_a_full_file_gets_another_name():
+    member = Member()
     path = os.path.join(member.folder, "e.log")
     with open(path, "w", encoding="utf-8") as file:
         file.write('{"old":1}\n' * 110000)  # 1.1 MB
@@ -51,9 +57,3 @@ def test_a_full_file_gets_another_name(member):
     check_equal("what was there", len(lines_of(packed[0])), 110000)
     check("msg" in lines_of(path)[0] and os.path.exists(other), "the new file begins with a line of its own")
     check_equal("rights", os.stat(packed[0]).st_mode & 0o777, 0o600)
-
-
-for test in tally.scenarios(globals()):
-    with Member() as server:
-        tally.scenario(test, server, state=server.output)
-tally.end()

@@ -1,19 +1,20 @@
 """docs/reference/metrics.md lists exactly the kedge_* metrics that a member exports with every feature turned on."""
 
 import re
-import tempfile
 from pathlib import Path
 
-from harness import tally
+import pytest
+
 from harness.clients.metrics_page import Page
 from harness.member import Member
 from harness.ports import free_port
-from harness.programs import kedgectl
+from harness.programs import ROOT, kedgectl
 from harness.tally import check_equal, wait_for
 
-REFERENCE = Path(__file__).parents[2] / "docs/reference/metrics.md"
+REFERENCE = Path(ROOT) / "docs/reference/metrics.md"
 
 
+@pytest.mark.quick
 def test_the_reference_has_every_metric_with_its_type(directory):
     with Member(f"--backup-dir={directory}", "--backup-log=1s", f"--audit-log={directory}/audit",
                 "--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{free_port()}") as member:
@@ -27,8 +28,3 @@ def test_the_reference_has_every_metric_with_its_type(directory):
     documented = set(re.findall(r"^\| `(kedge_\w+)` \| (\w+) \|", REFERENCE.read_text(), re.MULTILINE))
     check_equal("exported but not documented", exported - documented, set())
     check_equal("documented but not exported", documented - exported, set())
-
-
-with tempfile.TemporaryDirectory() as temporary:
-    tally.scenario(test_the_reference_has_every_metric_with_its_type, temporary)
-tally.end()

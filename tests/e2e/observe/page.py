@@ -3,19 +3,19 @@
 import base64
 import hashlib
 import json
-import os
 import re
-import sys
-import threading
 import time
 import urllib.request
 import xml.etree.ElementTree
 
-from harness import programs, tally
-from harness.cluster import Cluster
-from harness.preload.disk import Disk
+import pytest
+
+from harness import tally
+from harness.cluster import Cluster, put
 from harness.ports import free_port
+from harness.preload.disk import Disk, make_stallable
 from harness.tally import check, check_equal
+from harness.writer import Writer
 
 
 def page(member, form="text", at=None):
@@ -31,15 +31,22 @@ def says(member, text, wait=30):
     tally.wait_for(f"it says {text!r}, not {sentence(member)!r}", lambda: text in sentence(member), wait)
 
 
-def put(member, key, value="x"):
-    return programs.kedgectl("put", key, stdin=value, endpoints=member.endpoint, timeout=60)
+@pytest.fixture
+def cluster():
+    cluster = Cluster(3, "--quota-backend-bytes=32000000")
+    make_stallable(*cluster.members)
+    for member in cluster.members:
+        member.metrics = f"http://127.0.0.1:{free_port()}"
+        member.flags.append(f"--listen-metrics-urls={member.metrics}")
+    first = cluster.start().members[0]
+    for i in range(5):
+        put(first, b"/registry/pods/<b>%d" % i)
+    says(first, "Healthy.")
+    return cluster
 
 
 def test_a_healthy_cluster(cluster):
     first = cluster.members[0]
-    for i in range(5):
-        put(first, f"/registry/pods/<b>{i}")
-    says(first, "Healthy.")
     check_equal("what a browser gets", [page(first, "html").count(t) for t in ("<h1>Healthy.</h1>", "<b>")], [1, 0])
     data = json.loads(page(first, "json"))
     check_equal("data", (data["healthy"], len(data["members"])), (True, 3))
@@ -60,6 +67,7 @@ def test_the_policy_allows_only_what_the_pages_contain(cluster):
 
 def test_lines_are_well_formed(cluster):
     text = page(cluster.members[0], "html")
+    check('<svg role="img"' in text, "the page has no chart")
     for part in text.split("<svg")[1:]:
         xml.etree.ElementTree.fromstring("<svg" + part[:part.index("</svg>")] + "</svg>")
 
@@ -67,52 +75,21 @@ def test_lines_are_well_formed(cluster):
 def test_slow_disks(cluster):
     """One of three is spared, by the leader too; two are not."""
     first, second = cluster.members[:2]
-    over = threading.Event()
-
-    def write():
-        while not over.is_set():
-            put(first, "/registry/pods/slow")
-
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
-        with Disk(first, 500):
-            says(first, f"Writes are still fast, but the disk of {first.name} takes")
-            with Disk(second, 500):
-                says(first, "Writes take ")
-                check("the disk of m" in sentence(first), sentence(first))
-                begun = time.monotonic()
-                page(first)
-                check(time.monotonic() - begun < 0.5, "the page waits for the disk")
-    finally:
-        over.set()
-        writer.join()
+    with Writer(lambda _: put(first, b"/registry/pods/slow")), Disk(first, 500):
+        says(first, f"Writes are still fast, but the disk of {first.name} takes")
+        with Disk(second, 500):
+            says(first, "Writes take ")
+            check("the disk of m" in sentence(first), sentence(first))
+            begun = time.monotonic()
+            page(first)
+            check(time.monotonic() - begun < 0.5, "the page waits for the disk")
 
 
-def test_a_store_near_its_quota(cluster):
+def test_a_store_near_its_quota_and_then_without_a_leader(cluster):
     first = cluster.members[0]
     for i in range(27):
-        put(first, f"/registry/events/{i}", "x" * 1000000)
+        put(first, b"/registry/events/%d" % i, b"x" * 1000000)
     says(first, "close to its quota")
-
-
-def test_without_a_leader(cluster):
-    first = cluster.members[0]
-    for member in cluster.members[1:]:
-        member.kill()
+    cluster.kill(*cluster.members[1:])
     says(first, "m2 and m3 are not answering, and a quorum needs 2 of 3 members.")
     check_equal("as data", json.loads(page(first, "json"))["healthy"], False)
-
-
-def main():
-    with Cluster(3, "--quota-backend-bytes=32000000") as cluster:
-        for member in cluster.members:
-            member.environment = {"LD_PRELOAD": sys.argv[1], "STALL_FILE": os.path.join(member.folder, "stall")}
-            member.metrics = f"http://127.0.0.1:{free_port()}"
-            member.flags.append(f"--listen-metrics-urls={member.metrics}")
-        cluster.start()
-        tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    tally.end()
-
-
-main()

@@ -1,23 +1,29 @@
 """What the log says while a disk hangs and after: in the words and fields that etcd has, which alert rules match, and a line or
 two for a thousand requests."""
 
-import os
 import re
-import sys
 import threading
 import time
 
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness import tally
-from harness.cluster import Stubs
-from harness.preload.disk import Disk
 from harness.clients.gateway import post
+from harness.cluster import Stubs
 from harness.log import Log, seconds
 from harness.member import Member
+from harness.preload.disk import Disk, make_stallable
 from harness.tally import check, check_equal
 
 SLOW = "apply request took too long"
+
+
+@pytest.fixture
+def member():
+    member = Member()
+    make_stallable(member)
+    return member.start()
 
 
 def put_while_it_hangs(member, hang, count=1):
@@ -54,7 +60,6 @@ def test_a_slow_sync_and_a_slow_put(member):
 
 def test_a_thousand_slow_puts_are_a_line_or_two(member):
     log = Log(member)
-    time.sleep(1.1)  # the lines before are over
     put_while_it_hangs(member, 0.5, 1000)
     tally.wait_for("all are counted", lambda: sum(1 + line["others"] for line in log.lines(SLOW)) == 1000, 10)
     check(len(log.lines(SLOW)) <= 3, f"{len(log.lines(SLOW))} lines")
@@ -72,7 +77,6 @@ def test_a_sync_that_does_not_come_back_is_told_meanwhile(member):
 
 def test_the_gateways_requests_count_too(member):
     log = Log(member)
-    time.sleep(1.1)
     with Disk(member):
         asked = threading.Thread(target=post, args=(member, "kv/put", {"key": "YQ==", "value": "MQ=="}))
         asked.start()
@@ -82,6 +86,7 @@ def test_the_gateways_requests_count_too(member):
 
 
 def test_the_limits_are_flags(member):
+    put_while_it_hangs(member, 0, 3)
     member.stop()
     member.flags = ["--warning-apply-duration=1ns", "--warning-unary-request-duration=10s"]
     log = Log(member)
@@ -93,14 +98,3 @@ def test_the_limits_are_flags(member):
                 ("read-only range ", 'key:"k" range_end:"l" limit:2 ', "1ns"))
     check(re.match(r"range_response_count:2 size:\d+$", line["response"]), line)
     check_equal("lines about all requests", log.lines("request stats"), [])
-
-
-def main():
-    with Member() as member:
-        member.environment = {"LD_PRELOAD": sys.argv[1], "STALL_FILE": os.path.join(member.folder, "stall")}
-        member.start()
-        tally.in_turn(tally.scenarios(globals()), member, state=member.output)
-    tally.end()
-
-
-main()

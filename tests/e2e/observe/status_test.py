@@ -4,8 +4,9 @@ import json
 import signal
 import time
 
-from harness import programs, tally
-from harness.cluster import Cluster
+import pytest
+
+from harness import programs
 from harness.tally import equal, expect, wait
 
 
@@ -18,8 +19,12 @@ def says(cluster, text):
     return wait(f"it says {text!r}", lambda: text in status(cluster).out.splitlines()[0:1].__str__(), 30)
 
 
-def test(cluster):
+@pytest.fixture(autouse=True)
+def healthy(cluster):
     expect("a new cluster becomes healthy", says(cluster, "Healthy."))
+
+
+def test_a_healthy_cluster(cluster):
     equal("and 20 looks find nothing", [s for s in (status(cluster) for _ in range(20)) if s.status != 0], [])
     out = status(cluster, "-w", "json").out
     expect("as JSON", out.startswith('{"healthy":true,"sentence":"Healthy.","next":"","severity":"ok","findings":[],'), out)
@@ -28,6 +33,9 @@ def test(cluster):
     row = next(line for line in status(cluster).out.splitlines() if "leader" in line)
     expect("the table names the leader", leader.name in row, row)
 
+
+def test_a_member_that_answers_late(cluster):
+    leader = cluster.leader()
     late = next(m for m in cluster.members if m is not leader)
     late.process.send_signal(signal.SIGSTOP)
     asked = programs.begin(programs.KEDGECTL, f"--endpoints={leader.endpoint}", "status")
@@ -36,6 +44,10 @@ def test(cluster):
     looked = programs.ended(asked)
     expect("who answers late has no wrong clock", late.name in looked.out and "clock" not in looked.out, looked)
 
+
+@pytest.mark.flags("--quota-backend-bytes=32000000")
+def test_a_store_that_fills_up(cluster):
+    leader = cluster.leader()
     for i in range(28):
         programs.kedgectl("put", f"k{i}", stdin="x" * 1000000, endpoints=leader.endpoint)
     says(cluster, "is close to its quota")
@@ -50,6 +62,9 @@ def test(cluster):
     programs.kedgectl("alarm", "disarm", endpoints=leader.endpoint)
     says(cluster, "Healthy.")
 
+
+def test_members_that_are_down(cluster):
+    leader = cluster.leader()
     gone = next(m for m in cluster.members if m is not leader)
     gone.kill()
     says(cluster, f"The cluster is available, but {gone.name} is not answering.")
@@ -64,12 +79,3 @@ def test(cluster):
     leader.kill()
     says(cluster, "No leader")
     expect("it says how many are needed", "a quorum needs 2 of 3 members" in status(cluster).out, status(cluster).out)
-
-
-members = Cluster(3, "--quota-backend-bytes=32000000").start()
-try:
-    test(members)
-finally:
-    for each in members.members:
-        each.stop()
-tally.end()

@@ -4,15 +4,17 @@ one), and the stages that a change went through. A collector that is not there k
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
-from harness import tally
 from harness.fakes.collector import Collector
 from harness.member import Member
 from harness.ports import free_port
-from harness.programs import ETCD, is_there
+from harness.programs import ETCD
 from harness.tally import check, check_equal
+
+pytestmark = pytest.mark.exposed
 
 TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 
@@ -47,15 +49,11 @@ def traced(program, rate, *metadata):
     collector = Collector()
     member = Member("--enable-distributed-tracing", f"--distributed-tracing-address={collector.address}",
                     f"--distributed-tracing-sampling-rate={rate}", "--distributed-tracing-instance-id=first", program=program)
-    try:
-        member.start()
-        for each in metadata:
-            ask(member, each)
-        member.stop()
-        return collector.spans
-    finally:
-        member.close()
-        collector.close()
+    member.start()
+    for each in metadata:
+        ask(member, each)
+    member.stop()
+    return collector.spans
 
 
 def outline(spans):
@@ -67,35 +65,36 @@ def outline(spans):
                    by_id[span.parent].name if span.parent in by_id else span.parent) for span in spans if span.name not in stages)
 
 
-def test_spans_are_as_etcds():
+@pytest.mark.quick
+def test_spans_have_the_callers_context():
     spans = traced(None, 0, context())
     check_equal("traces", {span.trace for span in spans}, {TRACE})
     check_equal("about", spans[0].resource, {"service.name": "etcd", "service.instance.id": "first"})
     check_equal("calls", sum(span.kind == "server" for span in spans), 9)
     check(not any("secret" in str(span.attributes) for span in spans), "values are told")
-    if not is_there(ETCD):
-        raise tally.Skipped("there is no build/interop/bin/etcd to compare with")
+
+
+@pytest.mark.etcd
+def test_spans_are_as_etcds():
+    spans = traced(None, 0, context())
     check_equal("spans", outline(spans), outline(traced(ETCD, 0, context())))
 
 
+@pytest.mark.quick
 def test_opentelemetrys_own_variables():
     collector = Collector()
     member = Member("--enable-distributed-tracing", f"--distributed-tracing-address={collector.address}")
     member.environment = {"OTEL_RESOURCE_ATTRIBUTES": "service.name=other,zone=a%20b,nonsense, rack = top left ,row=1,row=2",
                           "OTEL_EXPORTER_OTLP_HEADERS": "x-token=secret, Authorization = Bearer secret==,Bearer secret,bad name=secret,x-line=a%0Ab"}
-    try:
-        member.start()
-        ask(member, context())
-        member.stop()
-        check_equal("about", collector.spans[0].resource, {"service.name": "etcd", "zone": "a b", "rack": "top left", "row": "2"})
-        check_equal("header", collector.headers.get("x-token"), "secret")
-        check_equal("header with a space", collector.headers.get("authorization"), "Bearer secret==")
-        log = member.output(1000)
-        check('"environment-variable":"OTEL_EXPORTER_OTLP_HEADERS","entry":3' in log, "the invalid entry is reported")
-        check("secret" not in log, "a header reached the log")
-    finally:
-        member.close()
-        collector.close()
+    member.start()
+    ask(member, context())
+    member.stop()
+    check_equal("about", collector.spans[0].resource, {"service.name": "etcd", "zone": "a b", "rack": "top left", "row": "2"})
+    check_equal("header", collector.headers.get("x-token"), "secret")
+    check_equal("header with a space", collector.headers.get("authorization"), "Bearer secret==")
+    log = member.output(1000)
+    check('"environment-variable":"OTEL_EXPORTER_OTLP_HEADERS","entry":3' in log, "the invalid entry is reported")
+    check("secret" not in log, "a header reached the log")
 
 
 def test_a_change_is_told_by_its_stages():
@@ -108,6 +107,7 @@ def test_a_change_is_told_by_its_stages():
     check(abs(put.begins / 1e9 - time.time()) < 60, "at their time")
 
 
+@pytest.mark.quick
 def test_who_is_sampled():
     check_equal("nobody asked", traced(None, 0, ()), [])
     check_equal("the client says no", traced(None, 1000000, context("00")), [])
@@ -126,14 +126,10 @@ def test_without_a_collector_nobody_waits():
         check(time.monotonic() - begun < 5, "the stop took long")
 
 
-def test_a_rate_that_is_none():
-    for rate, reason in ((-1, "must be positive"), (1000001, "must be less than 1000000")):
-        with Member("--enable-distributed-tracing", f"--distributed-tracing-sampling-rate={rate}") as member:
-            member.begin()
-            check_equal("status", member.process.wait(10), 1)
-            check(reason in member.output(), member.output())
-
-
-for test in tally.scenarios(globals()):
-    tally.scenario(test)
-tally.end()
+@pytest.mark.parametrize("rate, reason", [(-1, "must be positive"), (1000001, "must be less than 1000000")])
+@pytest.mark.quick
+def test_a_rate_that_is_none(rate, reason):
+    member = Member("--enable-distributed-tracing", f"--distributed-tracing-sampling-rate={rate}")
+    member.begin()
+    check_equal("status", member.process.wait(10), 1)
+    check(reason in member.output(), member.output())

@@ -5,14 +5,16 @@ import json
 import queue
 import urllib.request
 
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import tally
 from harness.clients.gateway import b64, post
 from harness.clients.metrics_page import Page
-from harness.cluster import Cluster, Stubs
+from harness.cluster import Stubs
 from harness.programs import said
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = [pytest.mark.quick, pytest.mark.exposed]
 
 HOSTILE = b'\x1b[2J\nforged "\\ \xc2\x9b \xe2\x80\xae \xff'
 MEGABYTE = b"a" * (1 << 20)
@@ -26,11 +28,11 @@ def check_lines(what, text, longest=1300):
         check(line.replace("\t", " ").isprintable() and not line.startswith("forged"), f"{what}: {line!r}")
 
 
-def test_commands_print_text(member):
+def commands_print_text(member):
     with Stubs(member) as stubs:
         for key in KEYS:
-            stubs.kv.Put(pb.PutRequest(key=key, value=b"v"), timeout=60)
-            stubs.kv.Put(pb.PutRequest(key=b"kedge/quota/" + key, value=b"keys=5" if key == KEYS[0] else HOSTILE), timeout=60)
+            stubs.put(key, b"v")
+            stubs.put(b"kedge/quota/" + key, b"keys=5" if key == KEYS[0] else HOSTILE)
         requests = queue.Queue()
         watch = stubs.watch.Watch(iter(requests.get, None))
         requests.put(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=HOSTILE + MEGABYTE)))
@@ -43,17 +45,18 @@ def test_commands_print_text(member):
         requests.put(None)
 
 
-def test_history_prints_an_agent_as_text(member):
+def history_prints_an_agent_as_text(member):
     request = urllib.request.Request(f"http://{member.endpoint}/v3/kv/put", json.dumps({"key": b64("by-agent")}).encode(),
                                      {"User-Agent": b"agent\xc2\x9b\xe2\x80\xae\xff"})
     urllib.request.urlopen(request, timeout=60).close()
     check_lines("history", said(member, "history", "by-agent"))
 
 
-def test_metrics_have_short_labels_and_no_series_twice(member):
+def metrics_have_short_labels_and_no_series_twice(member):
     with Stubs(member) as stubs:
         for version in ["unknown", 'a"\\b', "v" * 1000, *map(str, range(40))]:
             stubs.kv.Range(pb.RangeRequest(key=b"x"), metadata=[("client-api-version", version)], timeout=60)
+    wait_for("the first scan of the prefixes", lambda: "kedge_prefix_keys" in Page(member).types, pause=0.2)
     wait_for("the prefixes", lambda: Page(member).value("kedge_prefix_keys") >= 2 * len(KEYS))
     rows = Page(member).rows
     series = [(name, *sorted(labels.items())) for name, labels, _ in rows]
@@ -62,7 +65,7 @@ def test_metrics_have_short_labels_and_no_series_twice(member):
     check_equal("versions", len({labels.get("client_api_version") for _, labels, _ in rows} - {None}), 16)
 
 
-def test_the_log_has_short_lines(member):
+def the_log_has_short_lines(member):
     def logged():
         """Slow requests are logged once a second, so one request is not enough."""
         with Stubs(member) as stubs:
@@ -71,6 +74,14 @@ def test_the_log_has_short_lines(member):
 
     wait_for("a slow request in the log", logged)
     check_lines("the log", member.output(10000), 10000)
+
+
+@pytest.mark.flags("--log-format=console", "--warning-apply-duration=1ns")
+def test_names_stay_short_and_printable(member):
+    commands_print_text(member)
+    history_prints_an_agent_as_text(member)
+    metrics_have_short_labels_and_no_series_twice(member)
+    the_log_has_short_lines(member)
 
 
 def test_top_counts_the_writes_of_every_service(member):
@@ -90,10 +101,3 @@ def test_top_counts_the_writes_of_every_service(member):
 
     check_equal("by writes", writes("writes"), {b64("/w/lock/"): 2, b64("/w/election/"): 3, b64("/w/txn/"): 1})
     check_equal("by keys", writes("keys"), {b64("/w/txn/"): 1})
-
-
-with Cluster(1, "--log-format=console", "--warning-apply-duration=1ns") as cluster:
-    cluster.start()
-    for test in tally.scenarios(globals()):
-        tally.scenario(test, cluster.members[0], state=cluster.last_words)
-tally.end()

@@ -1,7 +1,6 @@
 """Reads a member's /status, for the tests of findings."""
 
 import json
-import urllib.request
 
 from harness.member import Member
 from harness.tally import check, until
@@ -10,8 +9,7 @@ from harness.tally import check, until
 def overview(member: Member) -> dict:
     """Empty while the page does not respond."""
     try:
-        with urllib.request.urlopen(f"{member.pages or 'http://' + member.endpoint}/status?format=json", timeout=20) as page:
-            return json.load(page)
+        return json.loads(member.get("/status?format=json", 20))
     except OSError:
         return {}
 

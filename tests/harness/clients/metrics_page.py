@@ -1,5 +1,6 @@
 """A member's /metrics, as Prometheus reads it."""
 
+import functools
 import re
 
 SAMPLE = re.compile(r"([a-z_A-Z0-9]+)(?:\{(.*)\})? (\S+)")
@@ -12,17 +13,18 @@ class Page:
     def __init__(self, member):
         lines = member.get("/metrics").splitlines()
         self.types = dict(line.split()[2:4] for line in lines if line.startswith("# TYPE"))
-        self.rows = []
-        for line in lines:
-            if not line.startswith("#"):
-                name, labels, value = SAMPLE.fullmatch(line).groups()
-                self.rows.append((name, dict(LABEL.findall(labels or "")), float(value)))
+        self.samples = [SAMPLE.fullmatch(line).groups("") for line in lines if not line.startswith("#")]
+
+    @functools.cached_property
+    def rows(self):
+        """Parsing every label is too slow for a test that polls one value."""
+        return [(name, dict(LABEL.findall(labels)), float(value)) for name, labels, value in self.samples]
 
     def value(self, name, **labels):
         """The sum of the rows that have these labels. A family may have no rows yet, but it must exist."""
         if name not in self.types and re.sub("_(bucket|count|sum)$", "", name) not in self.types:
             raise AssertionError(f"/metrics has no {name}")
-        return sum(v for n, has, v in self.rows if n == name and labels.items() <= has.items())
+        return sum(float(v) for n, has, v in self.samples if n == name and labels.items() <= set(LABEL.findall(has)))
 
     def shape(self, family):
         """Type, names of labels, and a histogram's bounds."""

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 import grpc
 
+from harness import scope
 from harness.clients.protobuf_wire import decode
 from harness.ports import free_port
 
@@ -69,6 +70,7 @@ class Collector(grpc.GenericRpcHandler):
         self.server.add_generic_rpc_handlers((self,))
         self.server.add_insecure_port(self.address)
         self.server.start()
+        scope.active[-1].callback(self.server.stop, None)
 
     def service(self, details):
         return grpc.unary_unary_rpc_method_handler(self.take) if details.method == EXPORT else None
@@ -82,6 +84,3 @@ class Collector(grpc.GenericRpcHandler):
     def named(self, name):
         with self.lock:
             return [span for span in self.spans if span.name == name]
-
-    def close(self):
-        self.server.stop(None)
