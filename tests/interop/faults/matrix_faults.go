@@ -48,7 +48,7 @@ var faults = []*fault{
 	{name: "disk-full", prepare: mount((*cluster.Node).MountTmpfs), inject: fillDisks, kubernetes: true, weight: 2, refusal: true},
 	{name: "disk-failing", prepare: interceptSyncs, inject: breakSyncs(0, unix.EIO), kubernetes: true, fatal: true},
 	// etcd notices when it purges old files, every 30 s.
-	{name: "directory-deleted", inject: onTargets(deleteData), kubernetes: true, duration: 32 * time.Second, refusal: true, fatal: true},
+	{name: "directory-deleted", inject: onTargets(deleteData), kubernetes: true, duration: 32 * time.Second, refusal: true},
 	{name: "crash", inject: onTargets(crash), kubernetes: true},
 	{name: "pause", inject: onTargets(pause)},
 	{name: "cpu-starved", inject: starve},
