@@ -4,7 +4,7 @@ import tempfile
 
 import pytest
 
-from harness.cluster import Cluster
+from harness.cluster import Cluster, Stubs
 from harness.fakes import buckets
 from harness.member import Member
 from harness.programs import ETCD, KEDGE
@@ -20,6 +20,13 @@ def flags_of(request):
 def member(request):
     """A running cluster of one."""
     return Member(*flags_of(request)).start()
+
+
+@pytest.fixture
+def stubs(member):
+    """A gRPC connection to `member`."""
+    with Stubs(member) as stubs:
+        yield stubs
 
 
 @pytest.fixture

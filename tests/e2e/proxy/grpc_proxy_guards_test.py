@@ -3,13 +3,13 @@
 import contextlib
 import os
 import signal
-import tempfile
-import urllib.request
 
 import grpc
+import pytest
 
-from harness import programs, tally
+from harness import programs
 from harness.certificates import Authority, client_flags, server_flags
+from harness.clients.protobuf_wire import decode, message
 from harness.cluster import Stubs, pb
 from harness.grpc_proxy import Proxy
 from harness.member import Member
@@ -17,16 +17,25 @@ from harness.ports import free_port
 from harness.programs import KEDGE, kedgectl, said
 from harness.tally import check, check_equal, wait_for
 
-
-def fields(first=b"", second=b""):
-    """A message with these two length-delimited fields. The Python stubs lack the lock and election services."""
-    return pb.PutRequest(key=first, value=second).SerializeToString()
+pytestmark = [pytest.mark.exposed, pytest.mark.flags("--bcrypt-cost=4")]
 
 
-def second_field(message):
-    return pb.PutRequest.FromString(message).value
+@pytest.fixture
+def proxy(member):
+    said(member, "put", "neighbour/payroll", "1")
+    with Proxy(KEDGE, f"--endpoints={member.endpoint}", "--namespace=ns/") as proxy:
+        yield proxy
 
 
+def fields(*values):
+    return message(*enumerate(values, 1))
+
+
+def second_field(response):
+    return decode(response)[2][0]
+
+
+@pytest.mark.quick
 def test_locks_and_elections_are_in_the_namespace(member, proxy):
     with Stubs(proxy) as stubs:
         def call(path, request):
@@ -53,6 +62,7 @@ def test_locks_and_elections_are_in_the_namespace(member, proxy):
         check_equal("after Resign", stored("ns/vote/"), [])
 
 
+@pytest.mark.quick
 def test_nothing_names_a_neighbour(member, proxy):
     kedgectl("put", "own", "1", endpoints=proxy.endpoint)
     history = kedgectl("history", "", "--prefix", endpoints=proxy.endpoint).out
@@ -68,11 +78,7 @@ def test_nothing_names_a_neighbour(member, proxy):
     granted = kedgectl("role", "get", "whole", endpoints=member.endpoint).out
     check("\tfull/key" in granted, f"a permission passes unchanged, as through etcd's proxy: {granted}")
 
-    def members_page():
-        with urllib.request.urlopen(f"http://{member.endpoint}/metrics", timeout=60) as page:
-            return page.read().decode()
-
-    wait_for("the member's metrics name the neighbour", lambda: "neighbour" in members_page())
+    wait_for("the member's metrics name the neighbour", lambda: "neighbour" in member.get("/metrics"))
     relayed = proxy.get("/metrics")
     check("etcd_server_has_leader 1" in relayed and "neighbour" not in relayed, relayed)
 
@@ -83,18 +89,19 @@ def is_healthy(proxy):
     return False
 
 
+@pytest.mark.quick
 def test_health_with_authentication(member, proxy):
     said(member, "user", "add", "root:pw")
     said(member, "auth", "enable")
     wait_for("healthy", lambda: is_healthy(proxy))
 
 
-def test_a_common_name_is_refused(folder):
-    authority = Authority(folder)
+def test_a_common_name_is_refused(directory):
+    authority = Authority(directory)
     authority.sign("server")
     authority.sign("root")
     nameless = authority.sign("proxy", subject="/O=proxies")
-    member = Member(*server_flags(authority), scheme="https")
+    member = Member(*server_flags(authority), scheme="https").start()
     endpoints = f"--endpoints=https://{member.endpoint}"
     refusal = "cert has non empty Common Name (root)"
 
@@ -105,62 +112,42 @@ def test_a_common_name_is_refused(folder):
     def last_error(proxy):
         return programs.run("curl", "-s", f"http://{proxy.endpoint}/health").out
 
-    with contextlib.closing(member):
-        member.start()
-        named = client_flags(authority, "root")
-        result = programs.run(KEDGE, "grpc-proxy", "start", f"--listen-addr=127.0.0.1:{free_port()}", endpoints, *named)
-        check(result.status != 0 and refusal in result.errors, result)
-        with Proxy(KEDGE, endpoints, *named, f"--metrics-addr=http://127.0.0.1:{free_port()}") as proxy:
-            wait_for("a proxy for metrics forwards nothing", lambda: refusal in put(proxy))
-        with Proxy(KEDGE, endpoints, *client_flags(authority, "proxy")) as proxy:
-            wait_for("a certificate without a name works", lambda: put(proxy) == "OK\n")
-            for source, target in zip(authority.pair("root"), nameless):
-                os.replace(source, target)
+    named = client_flags(authority, "root")
+    result = programs.run(KEDGE, "grpc-proxy", "start", f"--listen-addr=127.0.0.1:{free_port()}", endpoints, *named)
+    check(result.status != 0 and refusal in result.errors, result)
+    with Proxy(KEDGE, endpoints, *named, f"--metrics-addr=http://127.0.0.1:{free_port()}") as proxy:
+        wait_for("a proxy for metrics forwards nothing", lambda: refusal in put(proxy))
+    with Proxy(KEDGE, endpoints, *client_flags(authority, "proxy")) as proxy:
+        wait_for("a certificate without a name works", lambda: put(proxy) == "OK\n")
+        for source, target in zip(authority.pair("root"), nameless):
+            os.replace(source, target)
 
-            def reloaded():
-                member.kill()
-                member.start()
-                is_healthy(proxy)
-                return "reloaded certificates" in proxy.output()
+        def reloaded():
+            member.kill()
+            member.start()
+            is_healthy(proxy)
+            return "reloaded certificates" in proxy.output()
 
-            wait_for("a new connection reloads the certificate", reloaded)
-            wait_for("the refusal", lambda: refusal in last_error(proxy))
-            check("OK" not in put(proxy), "a put went through")
+        wait_for("a new connection reloads the certificate", reloaded)
+        wait_for("the refusal", lambda: refusal in last_error(proxy))
+        check("OK" not in put(proxy), "a put went through")
 
 
 def test_a_frozen_member_is_avoided():
     """Two separate clusters are enough: the proxy does not know the difference."""
-    with Member() as frozen, Member() as healthy:
-        frozen.start()
-        healthy.start()
-        with Proxy(KEDGE, f"--endpoints={frozen.endpoint},{healthy.endpoint}", "--dial-keepalive-timeout=1s") as proxy, \
-                Stubs(proxy) as stubs:
-            request = pb.RangeRequest(key=b"k")
+    frozen, healthy = Member().start(), Member().start()
+    with Proxy(KEDGE, f"--endpoints={frozen.endpoint},{healthy.endpoint}", "--dial-keepalive-timeout=1s") as proxy, Stubs(proxy) as stubs:
+        request = pb.RangeRequest(key=b"k")
 
-            def responders(timeout):
-                with contextlib.suppress(grpc.RpcError):
-                    return len({stubs.kv.Range(request, timeout=timeout).header.member_id for _ in range(4)})
-                return 0
+        def responders(timeout):
+            with contextlib.suppress(grpc.RpcError):
+                return len({stubs.kv.Range(request, timeout=timeout).header.member_id for _ in range(4)})
+            return 0
 
-            wait_for("both are used", lambda: responders(60) == 2)
-            frozen.process.send_signal(signal.SIGSTOP)
-            try:
-                unlimited = [stubs.kv.Range.future(request) for _ in range(2)]
-                wait_for("calls avoid it", lambda: responders(1) == 1)
-                wait_for("its calls end", lambda: responders(1) and all(call.done() for call in unlimited))
-            finally:
-                frozen.process.send_signal(signal.SIGCONT)
-            wait_for("it is used again", lambda: responders(60) == 2)
-
-
-with Member("--bcrypt-cost=4") as the_member:
-    said(the_member.start(), "put", "neighbour/payroll", "1")
-    address = f"127.0.0.1:{free_port()}"
-    with Proxy(KEDGE, f"--endpoints={the_member.endpoint}", "--namespace=ns/", f"--advertise-client-url={address}",
-               endpoint=address) as the_proxy:
-        for test in (test_locks_and_elections_are_in_the_namespace, test_nothing_names_a_neighbour, test_health_with_authentication):
-            tally.scenario(test, the_member, the_proxy, state=the_proxy.output)
-with tempfile.TemporaryDirectory() as scratch:
-    tally.scenario(test_a_common_name_is_refused, scratch)
-tally.scenario(test_a_frozen_member_is_avoided)
-tally.end()
+        wait_for("both are used", lambda: responders(60) == 2)
+        frozen.process.send_signal(signal.SIGSTOP)
+        unlimited = [stubs.kv.Range.future(request) for _ in range(2)]
+        wait_for("calls avoid it", lambda: responders(1) == 1)
+        wait_for("its calls end", lambda: responders(1) and all(call.done() for call in unlimited))
+        frozen.process.send_signal(signal.SIGCONT)
+        wait_for("it is used again", lambda: responders(60) == 2)

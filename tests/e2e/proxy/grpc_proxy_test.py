@@ -4,38 +4,36 @@ pages, and OpenShift's command line, which has it for its metrics alone."""
 import http.server
 import json
 import os
-import shutil
-import tempfile
 import threading
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
 from harness.certificates import Authority, server_flags
-from harness.grpc_proxy import Proxy
+from harness.grpc_proxy import DEFAULT_ENDPOINT, DEFAULT_PORT, Proxy
 from harness.member import Member
-from harness.ports import free_port
+from harness.ports import free_port, reserve
 from harness.programs import Running, kedgectl
 from harness.tally import check, check_equal, wait_for
 
-SERVERS = [programs.KEDGE] + [programs.ETCD] * programs.is_there(programs.ETCD)
+pytestmark = pytest.mark.exposed
 
 
 def test_calls_go_through(program, member):
-    with Proxy(program, f"--endpoints={member.endpoint}") as proxy:
+    wait_for("the default port", lambda: reserve(DEFAULT_PORT, reuse=True), 500)
+    with Proxy(program, f"--endpoints={member.endpoint}", endpoint=DEFAULT_ENDPOINT) as proxy:
         def ctl(*words, **how):
             return kedgectl(*words, endpoints=proxy.endpoint, **how).out
 
         seen = Running(proxy, "watch", "--prefix", "a")
-        try:
-            wait_for("watching", lambda: ctl("put", "a", "") and seen.text(), 20)
-            first = seen.text()
-            check_equal("put", ctl("put", "a1", "1"), "OK\n")
-            check_equal("get", ctl("get", "--prefix", "a1"), "a1\n1\n")
-            check_equal("txn", ctl("txn", stdin='value("a1") = "1"\n\nput a1 2\n\n\n'), "SUCCESS\n\nOK\n")
-            check_equal("del", ctl("del", "a1"), "1\n")
-            wait_for("events", lambda: seen.text().endswith("PUT\na1\n1\nPUT\na1\n2\nDELETE\na1\n\n"), 20)
-            check(first.startswith("PUT\na\n"), first)
-        finally:
-            seen.close()
+        wait_for("watching", lambda: ctl("put", "a", "") and seen.text(), 20)
+        first = seen.text()
+        check_equal("put", ctl("put", "a1", "1"), "OK\n")
+        check_equal("get", ctl("get", "--prefix", "a1"), "a1\n1\n")
+        check_equal("txn", ctl("txn", stdin='value("a1") = "1"\n\nput a1 2\n\n\n'), "SUCCESS\n\nOK\n")
+        check_equal("del", ctl("del", "a1"), "1\n")
+        wait_for("events", lambda: seen.text().endswith("PUT\na1\n1\nPUT\na1\n2\nDELETE\na1\n\n"), 20)
+        check(first.startswith("PUT\na\n"), first)
         lease = ctl("lease", "grant", "60").split()[1]
         check("granted with TTL(60s)" in ctl("lease", "timetolive", lease), lease)
         check_equal("members", json.loads(ctl("member", "list", "-w", "json"))["members"][0]["clientURLs"], ["127.0.0.1:23790"])
@@ -44,6 +42,7 @@ def test_calls_go_through(program, member):
         check("process_resident_memory_bytes" in proxy.get("/proxy/metrics"), "its own metrics")
 
 
+@pytest.mark.quick
 def test_a_namespace(program, member):
     with Proxy(program, f"--endpoints={member.endpoint}", "--namespace=ns/", "--advertise-client-url=") as proxy:
         def ctl(*words, **how):
@@ -61,6 +60,7 @@ def test_a_namespace(program, member):
         check_equal("the cluster's members", len(json.loads(ctl("member", "list", "-w", "json"))["members"][0]["clientURLs"]), 1)
 
 
+@pytest.mark.quick
 def test_large_answers(member):
     """More than both sides hold, and a snapshot, of which the client may take long."""
     for i in range(12):
@@ -95,39 +95,24 @@ def test_a_members_refusal_is_passed_on():
             refusing.shutdown()
 
 
-def test_openshift(program):
+@pytest.mark.quick
+def test_openshift(folder):
     """Its pod's side container: metrics behind certificates, of a port that speaks no gRPC."""
-    folder = tempfile.mkdtemp(prefix="kedge-e2e.")
     authority = Authority(folder)
     cert, key = authority.sign("server")
     metrics = f"https://127.0.0.1:{free_port()}"
     relayed = f"https://127.0.0.1:{free_port()}"
     member = Member(*server_flags(authority), f"--listen-metrics-urls={metrics}", scheme="https")
     member.flags = [flag for flag in member.flags if flag != f"--listen-metrics-urls={member.pages}"]
-    try:
-        member.begin()
-        flags = [f"--endpoints={metrics}", f"--metrics-addr={relayed}", "--advertise-client-url=", f"--key={key}", f"--key-file={key}",
-                 f"--cert={cert}", f"--cert-file={cert}", f"--cacert={authority.certificate}", f"--trusted-ca-file={authority.certificate}",
-                 "--listen-cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
-                 "--tls-min-version=TLS1.2"]  # fmt: skip
-        with Proxy(program, *flags):
-            def scrape():
-                return programs.run("curl", "-s", "--cacert", authority.certificate, "--cert", cert, "--key", key, relayed + "/metrics").out
+    member.begin()
+    flags = [f"--endpoints={metrics}", f"--metrics-addr={relayed}", "--advertise-client-url=", f"--key={key}", f"--key-file={key}",
+             f"--cert={cert}", f"--cert-file={cert}", f"--cacert={authority.certificate}", f"--trusted-ca-file={authority.certificate}",
+             "--listen-cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
+             "--tls-min-version=TLS1.2"]  # fmt: skip
+    with Proxy(programs.KEDGE, *flags):  # etcd's own wants a certificate without a common name
+        def scrape():
+            return programs.run("curl", "-s", "--cacert", authority.certificate, "--cert", cert, "--key", key, relayed + "/metrics").out
 
-            wait_for("metrics", lambda: "etcd_server_has_leader 1" in scrape(), 20)
-            stranger = programs.run("curl", "-s", "--cacert", authority.certificate, relayed + "/metrics")
-            check(stranger.status != 0 and stranger.out == "", stranger)
-    finally:
-        member.close()
-        shutil.rmtree(folder)
-
-
-with Member().start() as the_member:
-    for server in SERVERS:
-        name = server.rsplit("/", 1)[1]
-        tally.scenario(test_calls_go_through, server, the_member, name=f"calls go through {name}")
-        tally.scenario(test_a_namespace, server, the_member, name=f"a namespace of {name}")
-    tally.scenario(test_large_answers, the_member)
-    tally.scenario(test_a_members_refusal_is_passed_on)
-    tally.scenario(test_openshift, programs.KEDGE)  # etcd's own wants a certificate without a common name
-tally.end()
+        wait_for("metrics", lambda: "etcd_server_has_leader 1" in scrape(), 20)
+        stranger = programs.run("curl", "-s", "--cacert", authority.certificate, relayed + "/metrics")
+        check(stranger.status != 0 and stranger.out == "", stranger)
