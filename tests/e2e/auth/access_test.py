@@ -1,4 +1,3 @@
-# Only in make prove with the thread sanitizer: it checks permissions, not threads.
 """Calls every entry point as every kind of caller. The lists of entry points come from the product (entry_points.py). The
 expected results are the tables below, so a new method or route fails this test until it has a row here too."""
 
@@ -8,6 +7,8 @@ import re
 import tempfile
 import urllib.request
 
+import pytest
+
 from harness import certificates, programs, tally
 from harness.clients import entry_points
 from harness.clients.entry_points import Caller, contains, protobuf
@@ -15,6 +16,9 @@ from harness.grpc_proxy import Proxy
 from harness.member import Member
 from harness.ports import free_port
 from harness.tally import check, check_equal, equal, expect, wait_for
+from harness.writer import Writer
+
+pytestmark = [pytest.mark.exposed, pytest.mark.slow("it checks permissions, not threads", sanitizer="thread")]
 
 SECRET = b"hush-4711-x"  # part of a key, of a value, and of a client's name
 KEY, OWNER = b"/" + SECRET + b"/plans/k", SECRET.decode() + "-client"
@@ -150,7 +154,6 @@ class Server(contextlib.ExitStack):
     def __init__(self, authority, *flags, program=None, plain_api=True):
         super().__init__()
         self.authority, self.member = authority, Member(program=program)
-        self.callback(self.member.close)
         self.plain = {"client": self.member.endpoint, "metrics": f"127.0.0.1:{free_port()}", "peer": f"127.0.0.1:{self.member.peer_port}"}
         self.secure = {port: f"127.0.0.1:{free_port()}" for port in ("client", "metrics")}
         self.member.flags = [*certificates.server_flags(authority)[:4], "--bcrypt-cost=4", "--unsafe-no-fsync", "--auth-token-ttl=18446744073709551615",
@@ -162,7 +165,11 @@ class Server(contextlib.ExitStack):
         self.callers = {name: Caller() for name in ANYONE} | {name: Caller(certificate=(authority, file)) for name, file in CERTIFICATES.items()}
         for caller in self.callers.values():
             self.callback(caller.close)
-        self.member.begin()
+        self.member.start()
+        for number, key in ((7, KEY), (8, b"/hush/8"), (9, b"/hush/9")):
+            self.lease(number, key)
+        self.admin("Election/Campaign", METHODS["Election/Campaign"][1])
+        self.flood()
 
     def address(self, caller, port="grpc"):
         ports = self.secure if caller.certificate else self.plain
@@ -177,13 +184,6 @@ class Server(contextlib.ExitStack):
     def lease(self, number, key):
         self.admin("Lease/LeaseGrant", {"1 TTL": 3600, "2 ID": number})
         self.admin("KV/Put", {"1 key": key, "3 lease": number})
-
-    def plant(self):
-        self.member.wait_ready()
-        for number, key in ((7, KEY), (8, b"/hush/8"), (9, b"/hush/9")):
-            self.lease(number, key)
-        self.admin("Election/Campaign", METHODS["Election/Campaign"][1])
-        self.flood()
 
     def flood(self):
         """Makes the secret prefix the busiest one."""
@@ -260,9 +260,33 @@ def call_methods(server, way, rows, names=ANYONE, address=None):
             judge(server, way, row, name, answer, name in METHODS[row][0])
 
 
-# --- scenarios ---
+@pytest.fixture(scope="module")
+def authority():
+    authority = certificates.Authority(tempfile.mkdtemp())
+    for name in ("server", "root", OWNER):
+        authority.sign(name)
+    authority.sign("nameless", subject="/O=proxies")
+    return authority
 
 
+@pytest.fixture
+def server(authority):
+    with Server(authority, *SECRET_FLAGS) as server:
+        server.add_users()
+        server.watch()
+        # Until then, a page has no secret to leak.
+        wait_for("the prefix metrics", lambda: sees_names(server, "root by certificate", "client", "/metrics"))
+        yield server
+
+
+@pytest.fixture
+def with_certificates(authority):
+    with Server(authority, plain_api=False) as server:
+        server.watch()
+        yield server
+
+
+@pytest.mark.quick
 def test_every_entry_point_has_a_row():
     equal("methods without a row in the access table", entry_points.declared_methods() ^ entry_points.methods(), set())
     equal("methods without a row in this test", set(FULL) ^ {row.split()[0] for row in METHODS}, set())
@@ -270,6 +294,7 @@ def test_every_entry_point_has_a_row():
     equal("HTTP routes without a row in this test", entry_points.pages() ^ set(PAGES), set())
 
 
+@pytest.mark.quick
 def test_methods(server):
     call_methods(server, "gRPC", METHODS)
     metrics = server.callers["nobody"].http(server.plain["client"], "GET", "/metrics")[1].decode()
@@ -320,6 +345,7 @@ def check_names(server, entitled):
                 expect(f"{name} sees no names in {path} on the {port} port", not sees_names(server, name, port, path))
 
 
+@pytest.mark.quick
 def test_only_root_sees_names(server):
     check_names(server, {"client": ROOT, "metrics": {"root by certificate"}})
     page = server.callers["root by token"].http(server.plain["client"], "GET", "/status")[1]
@@ -332,25 +358,29 @@ def test_only_root_sees_names(server):
         check_equal(f"{name} sees names over HTTP/2", SECRET.decode() in page.out, name == "root")
 
 
-def test_without_users_a_certificate_is_enough(server):
+def test_without_users_a_certificate_is_enough(with_certificates):
     """This member's plain HTTP port has no gateway, so nobody can read keys there."""
-    check_names(server, {"client": set(CERTIFICATES), "metrics": set(CERTIFICATES)})
+    check_names(with_certificates, {"client": set(CERTIFICATES), "metrics": set(CERTIFICATES)})
 
 
-def test_the_busiest_prefix(with_users, with_certificates):
+def test_the_busiest_prefix(server, with_certificates):
     """A member finds it every ten seconds."""
     def vitals(server, name):
         caller = server.callers[name]
         return caller.call(server.address(caller), FULL["Insight/Vitals"], {}).body
 
-    for server in (with_users, with_certificates):
+    def check_server(server, others):
         check(tally.until(lambda s=server: s.flood() or SECRET in vitals(s, "root by certificate"), 90, pause=0.2), "root sees the prefix")
         status, body = server.peers()["member"].http(server.plain["peer"], "GET", "/kedge/vitals")
         check(status == 200 and SECRET not in body, f"/kedge/vitals: {status} {body!r}")
         for port in ("client", "metrics"):
             check(not sees_names(server, "nobody", port, "/status?format=json"), f"/status on the {port} port names the prefix")
-        for name in USERS - ROOT if server is with_users else ():
+        for name in others:
             check(SECRET not in vitals(server, name), f"Insight/Vitals names the prefix to {name}")
+
+    with Writer(lambda _: with_certificates.flood(), pause=0.2):  # so that the two waits overlap
+        check_server(server, USERS - ROOT)
+        check_server(with_certificates, ())
 
 
 def test_a_backup_order_from_a_later_term_changes_nothing(server):
@@ -423,7 +453,6 @@ def test_the_proxy_grants_what_the_member_grants(server):
 
 def test_the_proxy_lends_nobody_its_certificate(server):
     """It starts with root's certificate only to relay metrics. The member sends it the prefixes."""
-    wait_for("the prefix metrics", lambda: sees_names(server, "root by certificate", "client", "/metrics"))
     metrics, nobody = f"127.0.0.1:{free_port()}", server.callers["nobody"]
     with proxy_to(server, "root", f"--metrics-addr=http://{metrics}") as proxy:
         for address in (proxy.endpoint, metrics):
@@ -433,11 +462,11 @@ def test_the_proxy_lends_nobody_its_certificate(server):
         check(answer.error and not contains(answer.body, SECRET), answer)
 
 
-def test_an_opened_backup_is_for_local_programs_only(server, folder):
+def test_an_opened_backup_is_for_local_programs_only(server, directory):
     """It has no users, so every method is open. A web page can reach it through a browser, and must not be able to read it."""
-    backup, address = f"{folder}/backup.db", f"127.0.0.1:{free_port()}"
+    backup, address = f"{directory}/backup.db", f"127.0.0.1:{free_port()}"
     programs.said(server.member, "--user=root:pw", "snapshot", "save", backup)
-    with programs.begin(programs.KEDGEUTL, "open", backup, f"--listen={address}", env=programs.environment(TMPDIR=folder)) as view:
+    with programs.begin(programs.KEDGEUTL, "open", backup, f"--listen={address}", env=programs.environment(TMPDIR=directory)) as view:
         try:
             check("until Ctrl-C" in view.stdout.readline(), "kedgeutl open does not serve the backup")
             local = server.callers["nobody"]
@@ -455,46 +484,8 @@ def test_an_opened_backup_is_for_local_programs_only(server, folder):
             view.communicate(timeout=90)
 
 
+@pytest.mark.etcd
 def test_etcd_agrees_with_the_table(authority):
-    if not programs.is_there(programs.ETCD):
-        raise tally.Skipped("etcd is not built")
     with Server(authority, program=programs.ETCD) as etcd:
-        etcd.plant()
         etcd.add_users()
         call_methods(etcd, "etcd", [row for row in METHODS if not row.startswith(("Backup/", "Insight/", "Migration/"))])
-
-
-def main():
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder, contextlib.ExitStack() as stack:
-        authority = certificates.Authority(folder)
-        for name in ("server", "root", OWNER):
-            authority.sign(name)
-        authority.sign("nameless", subject="/O=proxies")
-        with_users = stack.enter_context(Server(authority, *SECRET_FLAGS))
-        with_certificates = stack.enter_context(Server(authority, plain_api=False))
-        for server in (with_users, with_certificates):
-            server.plant()
-        with_users.add_users()
-        with_certificates.watch()
-
-        def run(test, *arguments):
-            tally.scenario(test, *arguments, state=with_users.member.output)
-            for server in (with_users, with_certificates):
-                server.flood()  # so that the last scenario need not wait for two periods
-
-        run(test_every_entry_point_has_a_row)
-        for test in (test_methods, test_gateway, test_the_proxy_grants_what_the_member_grants, test_the_proxy_lends_nobody_its_certificate):
-            run(test, with_users)
-        with_users.watch()
-        for test in (test_pages, test_only_root_sees_names, test_a_key_stays_text, test_the_command_line_has_no_secrets,
-                     test_a_backup_order_from_a_later_term_changes_nothing):
-            run(test, with_users)
-        run(test_without_users_a_certificate_is_enough, with_certificates)
-        run(test_an_opened_backup_is_for_local_programs_only, with_users, folder)
-        if not programs.has_sanitizer():  # it runs none of kedge's code
-            run(test_etcd_agrees_with_the_table, authority)
-        run(test_the_busiest_prefix, with_users, with_certificates)
-    tally.end()
-
-
-main()

@@ -5,19 +5,19 @@ import json
 import os
 import shutil
 import socket
-import subprocess
-import tempfile
-import threading
 import time
 import urllib.request
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import filler, programs, tally
+from harness import filler, programs
 from harness.cluster import Stubs
 from harness.member import Member
+from harness.ports import free_port
 from harness.tally import check, check_equal, wait_for
+from harness.writer import Writer
 
 
 def lines(*paths):
@@ -41,34 +41,29 @@ def put(member, key="k", timeout=10):
             return f"{error.code().name}: {error.details()}"
 
 
-def write(member, answered, over, at_once=100, key=b"/load/%d"):
-    """Writes on and on, and notes the revisions of what was answered."""
-    with Stubs(member) as stubs:
-        while not over.is_set():
-            calls = [stubs.kv.Put.future(pb.PutRequest(key=key % i, value=b"x"), timeout=10) for i in range(at_once)]
-            for call in calls:
-                if call.exception() is None:
-                    answered.append(call.result().header.revision)
-                else:
-                    over.set()
+def write(stubs, answered, at_once=100, key=b"/load/%d"):
+    """Notes the revisions of what was answered, and returns whether all were."""
+    calls = [stubs.kv.Put.future(pb.PutRequest(key=key % i, value=b"x"), timeout=10) for i in range(at_once)]
+    answered += [call.result().header.revision for call in calls if call.exception() is None]
+    return all(call.exception() is None for call in calls)
 
 
+@pytest.mark.quick
 def test_what_was_answered_is_there_after_a_kill(folder):
     path = os.path.join(folder, "audit.log")
     with Member(f"--audit-log={path}", "--audit-strict").start() as member:
         for _ in range(2):
-            answered, over = [], threading.Event()
-            load = threading.Thread(target=write, args=(member, answered, over))
-            load.start()
-            wait_for("there are answers", lambda: len(answered) > 500)
-            member.kill()
-            load.join()
+            answered = []
+            with Stubs(member) as stubs, Writer(lambda _: write(stubs, answered), pause=0):
+                wait_for("there are answers", lambda: len(answered) > 500)
+                member.kill()
             there = revisions(path)
             check_equal("answered without a line", sorted(set(answered) - set(there)), [])
             check_equal("lines that stand there twice", len(there) - len(set(there)), 0)
             member.start()
 
 
+@pytest.mark.quick
 def test_whatever_changes_something_has_its_line_when_it_is_answered(folder):
     path = os.path.join(folder, "audit.log")
     member = Member(f"--audit-log={path}", "--audit-strict").start()
@@ -89,29 +84,23 @@ def test_whatever_changes_something_has_its_line_when_it_is_answered(folder):
         "Txn": lambda: tool("txn", stdin="\nput big " + "x" * 100000 + "\n" + "get big\n" * 50 + "\n\n"),  # a long answer
         "Compact": lambda: tool("compact", "3", "--physical"),
         "DeleteRange": lambda: tool("del", "big"),
-        "MemberAdd": lambda: tool("member", "add", "x", "--peer-urls=http://127.0.0.1:1"),
+        "MemberAdd": lambda: tool("member", "add", "x", f"--peer-urls=http://127.0.0.1:{free_port()}"),
     }
-    try:
-        for method, change in changes.items():
-            change()
-            check_equal("the last line", [line.get("method") for line in lines(path)][-1], method)
-    finally:
-        member.close()
+    for method, change in changes.items():
+        change()
+        check_equal("the last line", [line.get("method") for line in lines(path)][-1], method)
 
 
-def test_the_first_line_has_as_much_time_as_others(folder):
+def test_the_first_line_has_as_much_time_as_others(folder, stack):
     path = os.path.join(folder, "pipe")
     os.mkfifo(path)
     pipe = os.open(path, os.O_RDWR | os.O_NONBLOCK)
     os.write(pipe, bytes(4 << 20))  # as much as it takes
     begun = time.monotonic()
     member = Member(f"--audit-log={path}", "--audit-strict").start()
-    try:
-        wait_for("it gives up", lambda: "the destination is too slow" in member.output())
-        check(time.monotonic() - begun >= 5, "changes were refused before the log had had five seconds")
-    finally:
-        member.close()
-        os.close(pipe)
+    stack.callback(os.close, pipe)
+    wait_for("it gives up", lambda: "the destination is too slow" in member.output())
+    check(time.monotonic() - begun >= 5, "changes were refused before the log had had five seconds")
 
 
 def refuses(member, path, mend, why):
@@ -152,32 +141,26 @@ def test_a_large_response_waits_for_its_record_too(folder):
     home = os.path.join(folder, "log")
     os.mkdir(home)
     member = Member(f"--audit-log={home}/audit.log", "--audit-strict").start()
-    try:
-        with Stubs(member) as stubs:
-            for i in range(20):
-                stubs.kv.Put(pb.PutRequest(key=b"a%d" % i, value=bytes(50000)), timeout=10)
-            shutil.rmtree(home)
-            error = stubs.kv.DeleteRange.future(pb.DeleteRangeRequest(key=b"a", range_end=b"b", prev_kv=True), timeout=20).exception()
-            check(error is not None and "not recorded in the audit log yet" in error.details(), error)
-    finally:
-        member.close()
+    with Stubs(member) as stubs:
+        for i in range(20):
+            stubs.kv.Put(pb.PutRequest(key=b"a%d" % i, value=bytes(50000)), timeout=10)
+        shutil.rmtree(home)
+        error = stubs.kv.DeleteRange.future(pb.DeleteRangeRequest(key=b"a", range_end=b"b", prev_kv=True), timeout=20).exception()
+        check(error is not None and "not recorded in the audit log yet" in error.details(), error)
 
 
-def test_its_disk_is_full(folder):
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", folder], capture_output=True).returncode != 0:
-        raise tally.Skipped("no file system can be mounted here")
+@pytest.mark.root
+def test_its_disk_is_full():
+    folder = filler.mount(1)
     path = os.path.join(folder, "audit.log")
     member = Member(f"--audit-log={path}", "--audit-strict").start()
-    try:
-        check(isinstance(put(member, "first"), int), "a put")
-        filler.leave(folder, 0)
-        answered, over = [], threading.Event()
-        write(member, answered, over, 50)
-        check_equal("answered without a line", sorted(set(answered) - set(revisions(path))), [])
-        refuses(member, path, lambda: os.unlink(os.path.join(folder, "filler")), "no space left on device")
-    finally:
-        member.close()
-        subprocess.run(["umount", folder], check=False)
+    check(isinstance(put(member, "first"), int), "a put")
+    filler.leave(folder, 0)
+    answered = []
+    with Stubs(member) as stubs:
+        wait_for("a refused write", lambda: not write(stubs, answered, 50))
+    check_equal("answered without a line", sorted(set(answered) - set(revisions(path))), [])
+    refuses(member, path, lambda: os.unlink(os.path.join(folder, "filler")), "no space left on device")
 
 
 def test_a_listener_with_a_full_queue_does_not_delay_the_start(folder):
@@ -205,15 +188,11 @@ def size_of(path):
 def test_it_is_bounded(folder):
     path = os.path.join(folder, "audit.log")
     with Member(f"--audit-log={path}", "--audit-log-max=1MiB").start() as member:
-        answered, over = [], threading.Event()
-        load = threading.Thread(target=write, args=(member, answered, over, 100, b"/load/%0400d"))
-        load.start()
-        most, end = 0, time.monotonic() + 30
-        while len(answered) < 3500 and time.monotonic() < end:
-            most = max(most, sum(size_of(p) for p in (path, path + ".1")))
-            time.sleep(0.01)
-        over.set()
-        load.join()
+        answered, most, end = [], 0, time.monotonic() + 90
+        with Stubs(member) as stubs, Writer(lambda _: write(stubs, answered, 100, b"/load/%0400d"), pause=0):
+            while len(answered) < 3500 and time.monotonic() < end:
+                most = max(most, sum(size_of(p) for p in (path, path + ".1")))
+                time.sleep(0.01)
         member.stop()
         check(500000 < most <= 1 << 20, f"{most} bytes")
         there = set(revisions(path + ".1", path))
@@ -229,9 +208,3 @@ def test_flags_that_make_no_sense(folder):
                        (["--audit-log=a", "--audit-log-max=20"], "--audit-log-max must be a size of at least 1MiB")):
         result = programs.run(programs.KEDGE, *flags, f"--data-dir={folder}/d", timeout=10)
         check(result.status == 1 and why in result.errors, result)
-
-
-for each in tally.scenarios(globals()):
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as home_of_it:
-        tally.scenario(each, home_of_it)
-tally.end()

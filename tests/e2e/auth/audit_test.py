@@ -4,18 +4,29 @@ import json
 import os
 import signal
 import socket
-import threading
 
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import programs, tally
+from harness import programs
 from harness.cluster import Stubs
 from harness.member import Member
 from harness.clients.metrics_page import metric
 from harness.programs import ctl
 from harness.tally import equal, expect, wait
+from harness.writer import Writer
 
 MARK = "a-secret-that-nobody-may-read"
+
+
+@pytest.fixture
+def path(folder):
+    return os.path.join(folder, "audit.log")
+
+
+@pytest.fixture
+def member(path):
+    return Member(f"--audit-log={path}").start()
 
 
 def lines(path):
@@ -53,19 +64,18 @@ def test_lines(member, path):
         expect("no value is in any line", MARK not in f.read())
 
 
+@pytest.mark.quick
 def test_rotation(member, path):
+    wait("a line in the old file", lambda: ctl(member, "put", "a", "0").status == 0 and found(path, method="Put"))
     os.rename(path, path + ".1")
     member.process.send_signal(signal.SIGHUP)
     wait("a new file is begun", lambda: ctl(member, "put", "a", "1").status == 0 and os.path.exists(path) and found(path, method="Put"))
     expect("it is for its owner alone", os.stat(path).st_mode & 0o77 == 0)
 
 
-def write_until_it_ends(member):
-    with Stubs(member) as stubs:
-        while member.running():
-            puts = [stubs.kv.Put.future(pb.PutRequest(key=b"/load/%d" % i, value=b"x"), timeout=5) for i in range(100)]
-            for put in puts:
-                put.exception()
+def write(stubs):
+    for put in [stubs.kv.Put.future(pb.PutRequest(key=b"/load/%d" % i, value=b"x"), timeout=5) for i in range(100)]:
+        put.exception()
 
 
 def test_kills(member, path):
@@ -73,11 +83,9 @@ def test_kills(member, path):
     broken = []
     for _ in range(4):
         size = os.path.getsize(path)
-        load = threading.Thread(target=write_until_it_ends, args=(member,))
-        load.start()
-        wait("lines come", lambda: os.path.getsize(path) > size + 200000, 20)
-        member.kill()
-        load.join()
+        with Stubs(member) as stubs, Writer(lambda _: write(stubs), pause=0):
+            wait("lines come", lambda: os.path.getsize(path) > size + 200000, 20)
+            member.kill()
         broken += [lines(path)[1]] if lines(path)[1] else []
         member.start()
     equal("only whole lines", broken, [])
@@ -91,42 +99,22 @@ def test_a_file_that_takes_nothing():
         wait("and told", lambda: "audit log lines were dropped" in member.output(100))
 
 
-def test_a_socket(kind):
-    folder = Member()
-    path = os.path.join(folder.folder, "socket")
-    listener = socket.socket(socket.AF_UNIX, kind)
+@pytest.mark.parametrize("kind", [socket.SOCK_DGRAM, socket.SOCK_STREAM], ids=["datagram", "stream"])
+@pytest.mark.quick
+def test_a_socket(kind, path, stack):
+    listener, heard = stack.enter_context(socket.socket(socket.AF_UNIX, kind)), []
     listener.bind(path)
-    heard = []
-
-    def listen():
-        end = listener
-        if kind == socket.SOCK_STREAM:
-            listener.listen()
-            end = listener.accept()[0]
-        while data := end.recv(65536):
-            heard.append(data)
-
-    threading.Thread(target=listen, daemon=True).start()
-    member = Member(f"--audit-log=unix:{path}", "--audit=all").start()
-    try:
-        ctl(member, "get", "a")
-        wait("a socket gets them, reads too", lambda: b'"method":"Range"' in b"".join(heard))
-        expect("as lines", all(data.endswith(b"}\n") for data in heard), heard)
-    finally:
-        member.close()
-        folder.close()
+    if kind == socket.SOCK_STREAM:
+        listener.listen()
+    ctl(Member(f"--audit-log=unix:{path}", "--audit=all").start(), "get", "a")
+    end = stack.enter_context(listener.accept()[0]) if kind == socket.SOCK_STREAM else listener
+    end.settimeout(40)
+    wait("a socket gets them, reads too", lambda: heard.append(end.recv(65536)) or b'"method":"Range"' in b"".join(heard))
+    expect("as lines", all(data.endswith(b"}\n") for data in heard), heard)
 
 
-folder = Member()
-audit = os.path.join(folder.folder, "audit.log")
-with Member(f"--audit-log={audit}").start() as server:
-    test_lines(server, audit)
-    test_rotation(server, audit)
-    test_kills(server, audit)
-test_a_file_that_takes_nothing()
-test_a_socket(socket.SOCK_DGRAM)
-test_a_socket(socket.SOCK_STREAM)
-folder.close()
-refused = programs.run(programs.KEDGE, "--audit-log=/no/such/folder/x", f"--data-dir={audit}.d")
-expect("a file that cannot be had ends the start", refused.status != 0 and "failed to open the audit log" in refused.errors, refused)
-tally.end()
+def test_a_file_that_cannot_be_opened():
+    member = Member("--audit-log=/no/such/folder/x")
+    member.begin()
+    refused = programs.Result(member.process.wait(60), "", member.output())
+    expect("a file that cannot be had ends the start", refused.status != 0 and "failed to open the audit log" in refused.errors, refused)

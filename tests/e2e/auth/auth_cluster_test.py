@@ -1,18 +1,19 @@
 """Users in a cluster: what one member has decided holds at the others from that moment on. And users whom the common
 name of a certificate tells."""
 
-import shutil
 import ssl
 import tempfile
 
+import pytest
+
 from harness import certificates, programs, tally
-from harness.cluster import Cluster
 from harness.clients.gateway import b64, call, token_of
 from harness.member import Member
+from harness.subjects.users import USERS, run_commands
+
+pytestmark = [pytest.mark.exposed, pytest.mark.flags("--bcrypt-cost=4")]
 
 ROUNDS = 15
-USERS = ["user add root:r", "user grant-role root root", "user add alice:a", "role add r", "user grant-role alice r",
-         "role grant-permission r readwrite /a/ --prefix", "auth enable"]  # fmt: skip
 DENIED = (403, "etcdserver: permission denied")
 DENIED_AT_A_LOCK = (500, "etcdserver: permission denied")  # locks are clients of their own: the code goes
 
@@ -22,9 +23,10 @@ def say(member, *arguments):
     return result.out + "".join(line for line in result.errors.splitlines(True) if not line.startswith("{"))
 
 
-def prepare(member):
-    for line in USERS:
-        say(member, *line.split())
+@pytest.fixture
+def members(cluster):
+    run_commands(cluster.members[0], USERS)
+    return cluster.members
 
 
 def test_tokens_hold_everywhere_at_once(members):
@@ -42,9 +44,10 @@ def test_tokens_hold_everywhere_at_once(members):
     answer = call(members[1], "kv/put", {"key": b64("/a/1"), "value": b64("x")}, token)
     refusals = [(401, "etcdserver: invalid auth token"), (400, "etcdserver: revision of auth store is old")]  # or it hears later
     tally.expect("a token of the old password", answer in refusals, answer)
+    changes_are_told(members)
 
 
-def test_changes_are_told(members):
+def changes_are_told(members):
     call(members[0], "auth/authenticate", {"name": "mallory", "password": "x"})
     for member in members:
         tally.wait(f"{member.name} tells them", lambda member=member: "changed a password of a user" in member.output(1000))
@@ -56,7 +59,7 @@ def test_changes_are_told(members):
 
 
 def test_locks_are_their_keys(members):
-    token = token_of(members[1], "alice", "b")
+    token = token_of(members[1], "alice", "a")
     status, answer = call(members[1], "lock/lock", {"name": b64("/a/lock")}, token)
     tally.equal("a lock of one's own", status, 200)
     tally.equal("its end", call(members[2], "lock/unlock", {"key": answer["key"]}, token)[0], 200)
@@ -66,46 +69,29 @@ def test_locks_are_their_keys(members):
     tally.equal("an election", call(members[1], "election/campaign", campaign, token), DENIED_AT_A_LOCK)
 
 
-def test_certificates_name_users(program):
+def answers_by_certificate(program):
     folder = tempfile.mkdtemp()
     authority = certificates.Authority(folder)
     for name in ("server", "root", "alice", "nobody"):
         authority.sign(name)
     member = Member(*certificates.server_flags(authority), "--bcrypt-cost=4", program=program, scheme="https")
-    try:
-        member.start()
-        answers = []
-        for name, line in [("root", line) for line in USERS] + [
-            ("alice", "put /a/1 x"), ("alice", "get /a/1"), ("alice", "put /b x"), ("nobody", "get /a/1"),
-            ("alice", "user list"), ("root", "get /b"), ("alice", "--user=root:r put /b x"),
-            ("nobody", "--user=alice:wrong get /a/1"), ("nobody", "member list --hex=false -w simple"),
-        ]:  # fmt: skip
-            flags = certificates.client_flags(authority, name)
-            answers.append(say(member, *flags, *line.split()))
-        answers[-1] = answers[-1].split(",")[1:3]
-        context = ssl.create_default_context(cafile=authority.certificate)
-        context.load_cert_chain(*authority.pair("alice"))
-        answers.append(call(member, "kv/range", {"key": b64("/a/1")}, context=context))
-        return answers
-    finally:
-        member.close()
-        shutil.rmtree(folder)
+    member.start()
+    answers = []
+    for name, line in [("root", line) for line in USERS] + [
+        ("alice", "put /a/1 x"), ("alice", "get /a/1"), ("alice", "put /b x"), ("nobody", "get /a/1"),
+        ("alice", "user list"), ("root", "get /b"), ("alice", "--user=root:r put /b x"),
+        ("nobody", "--user=alice:wrong get /a/1"), ("nobody", "member list --hex=false -w simple"),
+    ]:  # fmt: skip
+        flags = certificates.client_flags(authority, name)
+        answers.append(say(member, *flags, *line.split()))
+    answers[-1] = answers[-1].split(",")[1:3]
+    context = ssl.create_default_context(cafile=authority.certificate)
+    context.load_cert_chain(*authority.pair("alice"))
+    answers.append(call(member, "kv/range", {"key": b64("/a/1")}, context=context))
+    return answers
 
 
-def main():
-    if not programs.is_there(programs.ETCDCTL) or not programs.is_there(programs.ETCD):
-        tally.skip_all("the official programs have not been built")
-    with Cluster(3, "--bcrypt-cost=4") as cluster:
-        members = cluster.start().members
-        prepare(members[0])
-        test_tokens_hold_everywhere_at_once(members)
-        test_changes_are_told(members)
-        test_locks_are_their_keys(members)
-    own, official = (test_certificates_name_users(program) for program in (programs.KEDGE, programs.ETCD))
-    for mine, theirs in zip(own, official):
+@pytest.mark.etcd
+def test_certificates_name_users():
+    for mine, theirs in zip(answers_by_certificate(programs.KEDGE), answers_by_certificate(programs.ETCD)):
         tally.equal("by certificates", mine, theirs)
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()

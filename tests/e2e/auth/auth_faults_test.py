@@ -1,23 +1,20 @@
 """What etcd once let somebody do who may not, or told somebody who may not know (tests/data/etcd/regressions.tsv)."""
 
 import base64
-import hashlib
-import hmac
 import http.client
 import http.server
 import json
 import os
 import ssl
-import tempfile
 import threading
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import auth_pb2, kv_pb2  # noqa: F401
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
-from harness import tally
 from harness.certificates import Authority, server_flags
 from harness.cluster import Stubs
 from harness.member import Member
@@ -25,6 +22,9 @@ from harness.ports import free_port
 from harness.programs import kedgectl, kedgeutl, said
 from harness.tally import check, check_equal, wait_for
 from harness.clients.websocket import Websocket
+from harness.subjects.users import ONLY_ROOT, run_commands, signed, token_flag
+
+pytestmark = [pytest.mark.quick, pytest.mark.exposed]
 
 ROOT = "--user=root:root-secret"
 DENIED = (grpc.StatusCode.PERMISSION_DENIED, "etcdserver: permission denied")
@@ -41,6 +41,12 @@ def prepare(member):
         s.lease.LeaseGrant(pb.LeaseGrantRequest(ID=7, TTL=1000), timeout=5)
         s.kv.Put(pb.PutRequest(key=b"k", value=b"v", lease=7), timeout=5)
     said(member, "auth", "enable")
+    return member
+
+
+@pytest.fixture
+def member():
+    return prepare(Member("--bcrypt-cost=4", "--log-level=debug", "--warning-unary-request-duration=1ns").start())
 
 
 class Caller:
@@ -162,81 +168,66 @@ def test_passwords_and_tokens_are_written_nowhere(member):
     with Caller(member) as c:  # refused before anybody looks at the password
         c.refusal(c.auth.UserAdd, pb.AuthUserAddRequest(name="x", password="third-secret"))
         secrets.append(b"third-secret")
+    page = http.client.HTTPConnection(member.endpoint, timeout=10)
+    page.request("GET", "/debug/requests")
+    check_equal("a page for debugging", page.getresponse().status, 404)
+    member.stop()  # so that the database has everything too
     for folder, _, names in os.walk(member.folder):
         for name in names:
             with open(os.path.join(folder, name), "rb") as file:
                 content = file.read()
             check(not [secret for secret in secrets if secret in content], f"a secret stands in {name}")
-    page = http.client.HTTPConnection(member.endpoint, timeout=10)
-    page.request("GET", "/debug/requests")
-    check_equal("a page for debugging", page.getresponse().status, 404)
 
 
-def test_leases_of_a_restored_cluster_run_out(member):
+def test_leases_of_a_restored_cluster_run_out(member, folder):
     """PR13205: nobody was allowed to revoke them."""
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-        with Caller(member, "root", "root-secret") as c:
-            c.stubs.lease.LeaseGrant(pb.LeaseGrantRequest(ID=9, TTL=3), timeout=5, metadata=c.metadata)
-            c.stubs.kv.Put(pb.PutRequest(key=b"short", value=b"v", lease=9), timeout=5, metadata=c.metadata)
-        image = os.path.join(folder, "image.db")
-        check_equal("snapshot save", kedgectl(ROOT, "snapshot", "save", image, endpoints=member.endpoint).status, 0)
-        with Member("--bcrypt-cost=4") as copy:
-            done = kedgeutl("snapshot", "restore", image, f"--data-dir={copy.data}", "--name=m1", f"--initial-cluster={copy.initial}",
-                            f"--initial-advertise-peer-urls={copy.peer_url}")  # fmt: skip
-            check_equal("snapshot restore", done.status, 0)
-            copy.start()
-            check_equal("a key that stays", said(copy, ROOT, "get", "k"), "k\nv\n")
-            wait_for("the end of a lease", lambda: said(copy, ROOT, "get", "short") == "")
+    with Caller(member, "root", "root-secret") as c:
+        c.stubs.lease.LeaseGrant(pb.LeaseGrantRequest(ID=9, TTL=3), timeout=5, metadata=c.metadata)
+        c.stubs.kv.Put(pb.PutRequest(key=b"short", value=b"v", lease=9), timeout=5, metadata=c.metadata)
+    image = os.path.join(folder, "image.db")
+    check_equal("snapshot save", kedgectl(ROOT, "snapshot", "save", image, endpoints=member.endpoint).status, 0)
+    with Member("--bcrypt-cost=4") as copy:
+        done = kedgeutl("snapshot", "restore", image, f"--data-dir={copy.data}", "--name=m1", f"--initial-cluster={copy.initial}",
+                        f"--initial-advertise-peer-urls={copy.peer_url}")  # fmt: skip
+        check_equal("snapshot restore", done.status, 0)
+        copy.start()
+        check_equal("a key that stays", said(copy, ROOT, "get", "k"), "k\nv\n")
+        wait_for("the end of a lease", lambda: said(copy, ROOT, "get", "short") == "", pause=0.2)
 
 
-def test_a_member_is_not_taken_for_its_certificate():
+def test_a_member_is_not_taken_for_its_certificate(folder):
     """CVE-2018-16886: a call to the gateway bore the name on the server's own certificate."""
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-        authority = Authority(folder)
-        cert, key = authority.sign("root")
-        with Member(*server_flags(authority, "root"), "--bcrypt-cost=4", scheme="https") as member:
-            member.start()
-            flags = [f"--cacert={authority.certificate}", f"--cert={cert}", f"--key={key}"]
-            for line in ("user add root:r", "user grant-role root root", "auth enable"):
-                said(member, *flags, *line.split())
-            check_equal("by gRPC it is root's", said(member, *flags, "user", "list"), "root\n")
-            context = ssl.create_default_context(cafile=authority.certificate)
-            context.load_cert_chain(cert, key)
-            page = http.client.HTTPSConnection(member.endpoint, timeout=10, context=context)
-            page.request("POST", "/v3/auth/user/list", "{}")
-            answer = page.getresponse()
-            text = answer.read().decode()
-            check(answer.status == 400 and "CommonName of client" in text, f"by the gateway: {answer.status} {text}")
-
-
-def signed(secret, claims):
-    def part(data):
-        return base64.urlsafe_b64encode(data).rstrip(b"=")
-
-    head = part(b'{"alg":"HS256","typ":"JWT"}') + b"." + part(json.dumps(claims).encode())
-    return (head + b"." + part(hmac.new(secret, head, hashlib.sha256).digest())).decode()
+    authority = Authority(folder)
+    cert, key = authority.sign("root")
+    with Member(*server_flags(authority, "root"), "--bcrypt-cost=4", scheme="https") as member:
+        member.start()
+        flags = [f"--cacert={authority.certificate}", f"--cert={cert}", f"--key={key}"]
+        run_commands(member, ONLY_ROOT, *flags)
+        check_equal("by gRPC it is root's", said(member, *flags, "user", "list"), "root\n")
+        context = ssl.create_default_context(cafile=authority.certificate)
+        context.load_cert_chain(cert, key)
+        page = http.client.HTTPSConnection(member.endpoint, timeout=10, context=context)
+        page.request("POST", "/v3/auth/user/list", "{}")
+        answer = page.getresponse()
+        text = answer.read().decode()
+        check(answer.status == 400 and "CommonName of client" in text, f"by the gateway: {answer.status} {text}")
 
 
 def test_signed_tokens_must_say_who_and_when():
     """PR15676: one without a user or a revision ended etcd; PR21993: one that could not be read stood in the log."""
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-        secret, path = b"a secret of the members", os.path.join(folder, "key")
-        with open(path, "wb") as file:
-            file.write(secret)
-        with Member(f"--auth-token=jwt,sign-method=HS256,priv-key={path},ttl=2562047h", "--bcrypt-cost=4", "--log-level=debug") as member:
-            prepare(member.start())
-            with Caller(member) as c:
-                whole = {"username": "reader", "revision": revision(member), "exp": int(time.time()) + 60}
-                partial = [{k: v for k, v in whole.items() if k != left_out} for left_out in ("username", "revision")]
-                for token, wanted in [(signed(secret, whole), None), *((signed(secret, claims), True) for claims in partial),
-                                      ("no-token-at-all", True), ("a.b.c", True)]:  # fmt: skip
-                    c.metadata = [("token", token)]
-                    refusal = c.refusal(c.stubs.kv.Range, pb.RangeRequest(key=b"k"))
-                    check_equal(token, refusal and refusal[0], wanted and grpc.StatusCode.UNAUTHENTICATED)
-                    check(token not in member.output(100000), "the log has the token")
+    member = prepare(Member(token_flag("jwt", "2562047h"), "--bcrypt-cost=4", "--log-level=debug").start())
+    with Caller(member) as c:
+            whole = {"username": "reader", "revision": revision(member), "exp": int(time.time()) + 60}
+            partial = [{k: v for k, v in whole.items() if k != left_out} for left_out in ("username", "revision")]
+            for token, wanted in [(signed(whole), None), *((signed(claims), True) for claims in partial),
+                                  ("no-token-at-all", True), ("a.b.c", True)]:  # fmt: skip
+                c.metadata = [("token", token)]
+                refusal = c.refusal(c.stubs.kv.Range, pb.RangeRequest(key=b"k"))
+                check_equal(token, refusal and refusal[0], wanted and grpc.StatusCode.UNAUTHENTICATED)
+                check(token not in member.output(100000), "the log has the token")
 
 
-def test_members_are_not_followed_elsewhere():
+def test_members_are_not_followed_elsewhere(stack):
     """PR16986: an answer of another member could send this one to any address."""
     asked = {"first": [], "elsewhere": []}
 
@@ -257,17 +248,12 @@ def test_members_are_not_followed_elsewhere():
     for name, server in servers.items():
         server.name = name
         threading.Thread(target=server.serve_forever, daemon=True).start()
+        stack.callback(stack.enter_context(server).shutdown)
     member = Member()
-    try:
-        member.initial += f",m2=http://127.0.0.1:{servers['first'].server_port}"
-        member.begin()
-        wait_for("questions to the other member", lambda: len(asked["first"]) >= 5)
-        check_equal("what was asked elsewhere", asked["elsewhere"], [])
-    finally:
-        member.close()
-        for server in servers.values():
-            server.shutdown()
-            server.server_close()
+    member.initial += f",m2=http://127.0.0.1:{servers['first'].server_port}"
+    member.begin()
+    wait_for("questions to the other member", lambda: len(asked["first"]) >= 5)
+    check_equal("what was asked elsewhere", asked["elsewhere"], [])
 
 
 def test_a_page_for_everybody_has_no_names_of_keys():
@@ -279,16 +265,12 @@ def test_a_page_for_everybody_has_no_names_of_keys():
         page.request("GET", "/metrics")
         return 'prefix="/secret/"' in page.getresponse().read().decode()
 
-    try:
-        member.start()
-        said(member, "put", "/secret/1", "x")
-        wait_for("the groups of keys", lambda: tells(member.endpoint) and tells(metrics))
-        for line in ("user add root:r", "user grant-role root root", "auth enable"):
-            said(member, *line.split())
-        check(not tells(member.endpoint), "the client port names keys")
-        check(not tells(metrics), "the metrics port names keys")
-    finally:
-        member.close()
+    member.start()
+    said(member, "put", "/secret/1", "x")
+    wait_for("the groups of keys", lambda: tells(member.endpoint) and tells(metrics))
+    run_commands(member, ONLY_ROOT)
+    check(not tells(member.endpoint), "the client port names keys")
+    check(not tells(metrics), "the metrics port names keys")
 
 
 def test_a_websocket_bears_a_token(member):
@@ -305,34 +287,9 @@ def test_a_websocket_bears_a_token(member):
 
 def test_the_data_is_for_its_owner():
     """CVE-2020-15113: a folder that was there already was used as it was, and nobody told."""
-    with Member() as member:
-        member.start()
-        check_equal("a new folder", os.stat(member.data).st_mode & 0o777, 0o700)
-        member.stop()
-        os.chmod(member.data, 0o755)
-        member.start()
-        check("0700 is recommended" in member.output(1000), "nobody is told")
-
-
-ON_ONE = [
-    test_who_reads_one_key_watches_no_range_from_it_on, test_txns_are_judged_with_all_that_is_in_them,
-    test_who_says_no_name_is_told_nothing, test_keys_of_a_lease_are_for_who_may_read_them, test_requests_without_sense_are_refused,
-    test_users_outlive_any_end, test_passwords_and_tokens_are_written_nowhere, test_a_websocket_bears_a_token, test_leases_of_a_restored_cluster_run_out,
-]  # fmt: skip
-
-
-def main():
-    with Member("--bcrypt-cost=4", "--log-level=debug", "--warning-unary-request-duration=1ns") as member:
-        prepare(member.start())
-        for test in ON_ONE:
-            if not tally.scenario(test, member, state=member.output) and not member.running():
-                member.start()
-    for test in (test_a_member_is_not_taken_for_its_certificate, test_signed_tokens_must_say_who_and_when,
-                 test_members_are_not_followed_elsewhere, test_a_page_for_everybody_has_no_names_of_keys,
-                 test_the_data_is_for_its_owner):  # fmt: skip
-        tally.scenario(test)
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()
+    member = Member().start()
+    check_equal("a new folder", os.stat(member.data).st_mode & 0o777, 0o700)
+    member.stop()
+    os.chmod(member.data, 0o755)
+    member.start()
+    check("0700 is recommended" in member.output(1000), "nobody is told")

@@ -1,10 +1,10 @@
 """Three members with authentication on decide alike, also who got users and permissions with an image, and pass on what only
 the leader can do."""
 
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import tally
-from harness.cluster import Cluster, Stubs
+from harness.cluster import Stubs
 from harness.programs import kedgectl, said
 from harness.tally import check, check_equal, wait_for
 
@@ -29,7 +29,7 @@ def hashes(cluster):
     return {said(m, ROOT, "--command-timeout=50s", "endpoint", "hashkv", f"--rev={revision}").split(", ")[1] for m in members}
 
 
-def test_who_gets_an_image_gets_its_users(cluster):
+def who_gets_an_image_gets_its_users(cluster):
     """etcd#14571: a member that had caught up by an image went on with the permissions of before."""
     late = cluster.followers()[0]
     said(late, "role", "add", "writer")
@@ -52,7 +52,7 @@ def test_who_gets_an_image_gets_its_users(cluster):
         check_equal(question, len({said(m, ROOT, *question) for m in cluster.members}), 1)
 
 
-def test_a_follower_passes_a_promotion_on_with_its_caller(cluster):
+def a_follower_passes_a_promotion_on_with_its_caller(cluster):
     """PR20874: the leader was asked by nobody, and refused."""
     learner = cluster.joining()
     cluster.change("add", learner.name, f"--peer-urls={learner.peer_url}", "--learner", ROOT)
@@ -68,13 +68,7 @@ def test_a_follower_passes_a_promotion_on_with_its_caller(cluster):
     wait_for("the promotion", lambda: kedgectl(ROOT, "member", "promote", number, endpoints=follower.endpoint).status == 0)
 
 
-def main():
-    with Cluster(3, "--bcrypt-cost=4", *SHORT_LOGS) as cluster:
-        cluster.start()
-        tally.in_turn([test_who_gets_an_image_gets_its_users, test_a_follower_passes_a_promotion_on_with_its_caller], cluster,
-                      state=cluster.last_words)  # fmt: skip
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()
+@pytest.mark.flags("--bcrypt-cost=4", *SHORT_LOGS)
+def test_members_that_start_from_a_snapshot(cluster):
+    who_gets_an_image_gets_its_users(cluster)
+    a_follower_passes_a_promotion_on_with_its_caller(cluster)

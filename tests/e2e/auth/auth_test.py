@@ -4,9 +4,13 @@ official etcd too, where it has been built, and must be answered alike."""
 import re
 import subprocess
 
+import pytest
+
 from harness import programs, tally
 from harness.clients.gateway import post
 from harness.member import Member
+
+pytestmark = [pytest.mark.exposed, pytest.mark.etcd]
 
 ROOT = "--user=root:r"
 ALICE, BOB, EVE = "--user=alice:a", "--user=bob:b", "--user=eve:e"
@@ -114,7 +118,7 @@ def prepare(members):
         tally.equal(line, answers[0], answers[-1])
 
 
-def test_answers_are_etcds(members):
+def answers_are_etcds(members):
     for who, typed in TXNS:
         answers = [say(member, [who], "txn", typed) for member in members]
         tally.equal(f"{who} {typed!r}", answers[0], answers[-1])
@@ -128,7 +132,7 @@ def in_order(match):
     return " ".join(sorted(match[0].split())) if match[0].startswith("/") else ""
 
 
-def test_leases_are_their_keys(members):
+def leases_are_their_keys(members):
     leases = [re.search("[0-9a-f]{16}", programs.run(programs.ETCDCTL, ROOT, f"--endpoints={member.endpoint}",
                                                      "lease", "grant", "500").out)[0] for member in members]  # fmt: skip
     for who, line in LEASES:
@@ -142,7 +146,7 @@ def watched(member, who, *arguments):
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
 
-def test_a_watch_ends_with_its_permission(member):
+def a_watch_ends_with_its_permission(member):
     kept, ended = watched(member, ALICE, "/r/1", "--rev=1"), watched(member, ALICE, "/b/b", "--rev=1")
     tally.equal("both see what was put", ["PUT\n", "PUT\n"], [watch.stdout.readline() for watch in (kept, ended)])
     say(member, [ROOT], "role revoke-permission both /b/a /b/m")
@@ -150,14 +154,13 @@ def test_a_watch_ends_with_its_permission(member):
     tally.expect(f"why the watch ended: {text}", "canceled by the server" in text)
     say(member, [ROOT], "put /b/b one")
     say(member, [ROOT], "put /r/1 one")
-    while "one" not in (line := kept.stdout.readline()):
-        tally.expect(f"the other watch goes on: {line}", line != "")
+    tally.equal("the other watch goes on", "".join(kept.stdout.readline() for _ in range(5)), "/r/1\none\nPUT\n/r/1\none\n")
     kept.kill()
     kept.communicate()
     say(member, [ROOT], "role grant-permission both readwrite /b/a /b/m")
 
 
-def test_large_anonymous_writes(members):
+def large_anonymous_writes(members):
     """kedge refuses them before Raft, and etcd when it applies them. The other reasons for a refusal must still come first."""
 
     def compare(size, error):
@@ -179,26 +182,13 @@ def test_large_anonymous_writes(members):
         say(member, [ROOT], "alarm disarm")
 
 
-def main():
-    if not programs.is_there(programs.ETCDCTL) or not programs.is_there(programs.ETCD):
-        tally.skip_all("the official programs have not been built")
-    members = [Member("--bcrypt-cost=4", program=program) for program in (programs.KEDGE, programs.ETCD)]
-    try:
-        for member in members:
-            member.start()
-        prepare(members)
-        test_leases_are_their_keys(members)
-        test_a_watch_ends_with_its_permission(members[0])
-        say(members[1], [ROOT], "role revoke-permission both /b/a /b/m")
-        say(members[1], [ROOT], "role grant-permission both readwrite /b/a /b/m")
-        test_large_anonymous_writes(members)
-        test_answers_are_etcds(members)
-        tally.expect("the server runs", members[0].running())
-    finally:
-        for member in members:
-            member.close()
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()
+def test_kedge_decides_as_etcd_does():
+    members = [Member("--bcrypt-cost=4", program=program).start() for program in (programs.KEDGE, programs.ETCD)]
+    prepare(members)
+    leases_are_their_keys(members)
+    a_watch_ends_with_its_permission(members[0])
+    say(members[1], [ROOT], "role revoke-permission both /b/a /b/m")
+    say(members[1], [ROOT], "role grant-permission both readwrite /b/a /b/m")
+    large_anonymous_writes(members)
+    answers_are_etcds(members)
+    tally.expect("the server runs", members[0].running())

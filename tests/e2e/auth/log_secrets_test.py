@@ -1,18 +1,21 @@
 """No password, password hash or token reaches a log, even at debug level and when every request counts as slow."""
 
-import base64
 import json
 import os
-import tempfile
 import urllib.error
 import urllib.request
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
 from harness.clients.gateway import b64
 from harness.clients.websocket import Websocket
 from harness.member import Member
 from harness.ports import free_port
+from harness.subjects.users import token_flag
 from harness.tally import check, wait_for
+
+pytestmark = [pytest.mark.quick, pytest.mark.exposed]
 
 PASSWORD = "hunter-two"
 HASH = "$2a$04$" + "h" * 53
@@ -47,12 +50,13 @@ def use_secrets(member):
     page.receive()
     page.close()
     check(programs.kedgectl(f"--user=root:{PASSWORD}", "get", "k", endpoints=member.endpoint).status == 0, "kedgectl failed")
-    return [PASSWORD, "$2a$", base64.b64encode(HASH.encode()).decode(), token[:16] if len(token) < 40 else token.split(".")[2]]
+    return [PASSWORD, "$2a$", b64(HASH), token[:16] if len(token) < 40 else token.split(".")[2]]
 
 
-def test_a_members_logs(kind, folder):
-    audit = os.path.join(folder, f"audit-{kind[:3]}")
-    with Member(f"--auth-token={kind}", "--bcrypt-cost=4", "--log-level=debug", "--warning-apply-duration=1ns",
+@pytest.mark.parametrize("kind", ["simple", "jwt"])
+def test_a_members_logs(kind, directory):
+    audit = os.path.join(directory, "audit")
+    with Member(token_flag(kind), "--bcrypt-cost=4", "--log-level=debug", "--warning-apply-duration=1ns",
                 "--warning-unary-request-duration=1ns", f"--audit-log={audit}") as member:
         secrets = use_secrets(member.start())
         wait_for("a slow request is logged", lambda: "request stats" in member.output(100000))
@@ -67,18 +71,3 @@ def test_a_misspelled_variable():
     result = programs.run(programs.KEDGECTL, f"--endpoints=127.0.0.1:{free_port()}", "--dial-timeout=1ms", "--command-timeout=1ms",
                           "get", "k", env=programs.environment(ETCDCTL_PASSWD=PASSWORD))
     check("ETCDCTL_PASSWD" in result.errors and PASSWORD not in result.errors, result.errors)
-
-
-def main():
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-        key = os.path.join(folder, "key")
-        with open(key, "wb") as file:
-            file.write(os.urandom(32))
-        for kind in ("simple", f"jwt,sign-method=HS256,priv-key={key}"):
-            tally.scenario(test_a_members_logs, kind, folder)
-    tally.scenario(test_a_misspelled_variable)
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()

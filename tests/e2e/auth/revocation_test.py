@@ -1,25 +1,24 @@
 """A password change or a user's deletion ends that user's tokens, streams and waiting calls, and nobody else's."""
 
 import base64
-import hashlib
-import hmac
 import http.client
 import json
-import os
 import signal
-import tempfile
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import programs, tally
+from harness import programs
 from harness.clients.gateway import b64
 from harness.clients.websocket import Websocket
 from harness.cluster import Cluster, Stubs
 from harness.member import Member
+from harness.subjects.users import signed, token_flag
 from harness.tally import check, check_equal, wait_for
 
-SECRET = b"a secret of the members"
+pytestmark = pytest.mark.exposed
+
 OLD_JWT = (400, "etcdserver: revision of auth store is old")
 WATCH = {"create_request": {"key": b64("k")}}
 
@@ -63,6 +62,13 @@ def enable(member):
     check_equal("auth enable", call(member, "auth/enable", {})[0], 200)
 
 
+@pytest.fixture(params=["simple", "jwt"])
+def member(request):
+    member = Member(token_flag(request.param), "--bcrypt-cost=4").start()
+    enable(member)
+    return member
+
+
 def change_password(member, name):
     as_root(member, "auth/user/changepw", name=name, password="new")
 
@@ -74,13 +80,12 @@ def delete_and_add(member, name):
 
 def as_etcd_signs(token):
     """The same JWT with only etcd's claims."""
-    header, payload, _ = token.split(".")
-    claims = json.loads(base64.urlsafe_b64decode(payload + "=="))
-    text = json.dumps({name: claims[name] for name in ("exp", "revision", "username")})
-    signed = header.encode() + b"." + base64.urlsafe_b64encode(text.encode()).rstrip(b"=")
-    return (signed + b"." + base64.urlsafe_b64encode(hmac.digest(SECRET, signed, hashlib.sha256)).rstrip(b"=")).decode()
+    claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
+    return signed({name: claims[name] for name in ("exp", "revision", "username")})
 
 
+@pytest.mark.parametrize("member", ["jwt"], indirect=True)
+@pytest.mark.quick
 def test_old_jwts_are_refused_also_after_a_restart(member):
     for name in ("changed", "replaced", "deleted", "other"):
         add_admin(member, name)
@@ -104,7 +109,10 @@ def test_old_jwts_are_refused_also_after_a_restart(member):
         member.start()
 
 
-def check_calls_end(member, name, revoke):
+@pytest.mark.parametrize("revoke", [change_password, delete_and_add])
+@pytest.mark.quick
+def test_calls_end(member, revoke):
+    name = "ann"
     add_admin(member, name)
     token, root = login(member, name), login(member, "root")
     holder = as_root(member, "election/campaign", name=b64(name), value=b64("first"))["leader"]
@@ -145,14 +153,7 @@ def check_calls_end(member, name, revoke):
         link.close()
 
 
-def test_a_password_change_ends_calls(member):
-    check_calls_end(member, "ann", change_password)
-
-
-def test_a_deletion_ends_calls(member):
-    check_calls_end(member, "bob", delete_and_add)
-
-
+@pytest.mark.parametrize("member", ["simple"], indirect=True)
 def test_downloads_end(member):
     """HTTP/2 flow control holds both streams after their first message."""
     add_admin(member, "cat")
@@ -174,6 +175,7 @@ def test_downloads_end(member):
                 check_equal(method, error.code(), grpc.StatusCode.UNAUTHENTICATED)
 
 
+@pytest.mark.parametrize("member", ["jwt"], indirect=True)
 def test_clients_that_know_the_password_resume_their_watch(member):
     """Setting the same password again revokes the tokens too."""
     add_admin(member, "dan")
@@ -181,25 +183,21 @@ def test_clients_that_know_the_password_resume_their_watch(member):
     clients = [programs.KEDGECTL] + ([programs.ETCDCTL] if programs.is_there(programs.ETCDCTL) else [])
     watches = [programs.begin(client, f"--endpoints={member.endpoint}", "--user=dan:old", "watch", "w", f"--rev={revision}")
                for client in clients]
-    try:
-        for value in "12":
-            for watch in watches:
-                check_equal(watch.args[0], [watch.stdout.readline() for _ in range(3)], ["PUT\n", "w\n", value + "\n"])
-            if value == "1":
-                as_root(member, "auth/user/changepw", name="dan", password="old")
-                as_root(member, "kv/put", key=b64("w"), value=b64("2"))
-        change_password(member, "dan")
+    for value in "12":
         for watch in watches:
-            errors = watch.communicate(timeout=60)[1]
-            check(watch.returncode != 0, f"{watch.args[0]} with the old password: {errors}")
-    finally:
-        for watch in watches:
-            watch.kill()
-            watch.wait()
+            check_equal(watch.args[0], [watch.stdout.readline() for _ in range(3)], ["PUT\n", "w\n", value + "\n"])
+        if value == "1":
+            as_root(member, "auth/user/changepw", name="dan", password="old")
+            as_root(member, "kv/put", key=b64("w"), value=b64("2"))
+    change_password(member, "dan")
+    for watch in watches:
+        errors = watch.communicate(timeout=60)[1]
+        check(watch.returncode != 0, f"{watch.args[0]} with the old password: {errors}")
 
 
-def test_a_member_that_lags(cluster):
+def test_a_member_that_lags():
     """It gets the deletion, the new user and the put in one batch, and a request with the old token before them."""
+    cluster = Cluster(3, token_flag("jwt"), "--bcrypt-cost=4").start()
     leader = cluster.leader()
     follower = next(member for member in cluster.members if member is not leader)
     enable(leader)
@@ -210,37 +208,10 @@ def test_a_member_that_lags(cluster):
     watch = link.getresponse()
     check(json.loads(watch.readline())["result"]["created"], "the watch did not start")
     follower.process.send_signal(signal.SIGSTOP)
-    try:
-        late = http.client.HTTPConnection("127.0.0.1", follower.port, timeout=60)
-        delete_and_add(leader, "eve")
-        as_root(leader, "kv/put", key=b64("k"))
-        late.request("POST", "/v3/auth/role/add", json.dumps({"name": "r"}), {"Authorization": token})
-    finally:
-        follower.process.send_signal(signal.SIGCONT)
+    delete_and_add(leader, "eve")
+    as_root(leader, "kv/put", key=b64("k"))
+    late = send(follower, "auth/role/add", {"name": "r"}, token)
+    follower.process.send_signal(signal.SIGCONT)
     check_equal("the rest of the watch", [list(json.loads(line)) for line in watch.read().splitlines()], [["error"]])
     check(outcome(late)[0] != 200, "the old token added a role")
     link.close()
-
-
-def main():
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-        key = os.path.join(folder, "key")
-        with open(key, "wb") as file:
-            file.write(SECRET)
-        jwt = f"--auth-token=jwt,sign-method=HS256,priv-key={key},ttl=1h"
-        both = [test_a_password_change_ends_calls, test_a_deletion_ends_calls]
-        for kind, tests in [("--auth-token=simple", [*both, test_downloads_end]),
-                            (jwt, [*both, test_clients_that_know_the_password_resume_their_watch,
-                                   test_old_jwts_are_refused_also_after_a_restart])]:
-            with Member(kind, "--bcrypt-cost=4") as member:
-                enable(member.start())
-                for test in tests:
-                    tally.scenario(test, member, state=member.output)
-        with Cluster(3, jwt, "--bcrypt-cost=4") as cluster:
-            cluster.start()
-            tally.scenario(test_a_member_that_lags, cluster)
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,37 +1,37 @@
 """kedgectl as somebody who has to say who he is: passwords that are asked for, and tokens that the server has forgotten; at a
 member of kedge and, where it has been built, of the official etcd. Etcdctl tells what is right."""
 
-import os
-import pty
 import re
-import select
-import time
 
-from harness import tally
+import pytest
+
+from harness.clients.terminal import Terminal
 from harness.member import Member
-from harness.programs import ETCD, ETCDCTL, KEDGE, KEDGECTL, Running, begin, environment, is_there, kedgectl, said
+from harness.programs import ETCDCTL, KEDGECTL, Running, environment, is_there, kedgectl, said
 from harness.tally import check, check_equal, wait_for
 
 
 def typed(member, answers, *arguments, program=KEDGECTL):
     """What somebody sees at a terminal who types these answers, each when he is asked; and the exit status."""
-    ours, theirs = pty.openpty()
-    process = begin(program, f"--endpoints={member.endpoint}", *arguments, stdin=theirs, stdout=theirs, stderr=theirs, text=False)
-    os.close(theirs)
-    seen, asked, end = b"", 0, time.monotonic() + 30
-    while time.monotonic() < end:
-        if not select.select([ours], [], [], 0.1)[0]:
-            if asked < len(answers) and seen.count(b": ") > asked:
-                os.write(ours, answers[asked].encode() + b"\n")
-                asked += 1
-            continue
-        try:
-            seen += os.read(ours, 4096)
-        except OSError:  # nobody has the other end any more
-            break
-    os.close(ours)
-    text = re.sub(r"\x1b\[[0-9;]*m", "", seen.decode())  # without colours
-    return text.replace("\r\n", "\n"), process.wait(30)
+    terminal = Terminal(program, f"--endpoints={member.endpoint}", *arguments)
+    for answer in answers:
+        terminal.expect(": ")
+        wait_for("a hidden input", lambda: not terminal.echoes())
+        terminal.type(answer + "\n")
+    status = terminal.wait()
+    return re.sub(r"\x1b\[[0-9;]*m", "", terminal.read()).replace("\r\n", "\n"), status  # without colours
+
+
+@pytest.fixture
+def member(program):
+    return Member("--bcrypt-cost=4", program=program).start()
+
+
+@pytest.fixture
+def with_root(member):
+    said(member, "put", "k", "v")
+    said(member, "user", "add", "root:root")
+    said(member, "auth", "enable")
 
 
 def test_a_password_is_asked_for_twice_and_not_shown(member):
@@ -50,7 +50,8 @@ def test_a_password_is_asked_for_twice_and_not_shown(member):
             check_equal(line, *seen)
 
 
-def test_who_calls_is_told_by_flags_and_variables(member):
+@pytest.mark.quick
+def test_who_calls_is_told_by_flags_and_variables(member, with_root):
     out, status = typed(member, ["root"], "--user=root", "user", "list")
     check(status == 0 and out.startswith("Password: ") and "\nroot\n" in out, out)
     for flags, variables in [(["--user=root:root"], {}), (["--user=root", "--password=root"], {}), ([], {"ETCDCTL_USER": "root:root"}),
@@ -62,34 +63,13 @@ def test_who_calls_is_told_by_flags_and_variables(member):
     check("user name is empty (authentication is enabled: pass --user " in out, f"without a user, at a terminal: {out}")
 
 
-def test_a_server_that_forgot_the_token_gives_a_new_one(member):
+def test_a_server_that_forgot_the_token_gives_a_new_one(member, with_root):
     watch = Running(member, "--user=root:root", "watch", "w")
     shell = Running(member, "--user=root:root", "lease", "keep-alive", said(member, "--user=root:root", "lease", "grant", "5").split()[1])
-    try:
-        wait_for("both have a token", lambda: said(member, "--user=root:root", "put", "w", "before")
-                 and "before" in watch.text() and "keepalived" in shell.text())
-        member.kill()
-        renewals = shell.text().count("keepalived")
-        member.start()
-        wait_for("the watch", lambda: said(member, "--user=root:root", "put", "w", "restarted") and "PUT\nw\nrestarted" in watch.text())
-        wait_for("a lease that is kept alive", lambda: shell.text().count("keepalived") >= renewals + 2)
-    finally:
-        watch.close()
-        shell.close()
-
-
-def on_a_member(program):
-    with Member("--bcrypt-cost=4", program=program) as member:
-        member.start()
-        tally.scenario(test_a_password_is_asked_for_twice_and_not_shown, member, state=member.output)
-        said(member, "put", "k", "v")
-        said(member, "user", "add", "root:root")
-        said(member, "auth", "enable")
-        tally.scenario(test_who_calls_is_told_by_flags_and_variables, member, state=member.output)
-        tally.scenario(test_a_server_that_forgot_the_token_gives_a_new_one, member, state=member.output)
-
-
-on_a_member(KEDGE)
-if is_there(ETCD):
-    on_a_member(ETCD)
-tally.end()
+    wait_for("both have a token", lambda: said(member, "--user=root:root", "put", "w", "before")
+             and "before" in watch.text() and "keepalived" in shell.text())
+    member.kill()
+    renewals = shell.text().count("keepalived")
+    member.start()
+    wait_for("the watch", lambda: said(member, "--user=root:root", "put", "w", "restarted") and "PUT\nw\nrestarted" in watch.text())
+    wait_for("a lease that is kept alive", lambda: shell.text().count("keepalived") >= renewals + 2)

@@ -14,7 +14,7 @@ import threading
 import grpc
 
 from harness import programs
-from harness.clients.protobuf_wire import varint
+from harness.clients.protobuf_wire import message
 
 TIMEOUT = 60
 Answer = collections.namedtuple("Answer", "error body")  # error: None if the call succeeded
@@ -61,16 +61,8 @@ def pages():
 # A request is a dict such as {"1 key": b"k"}. Each field has its number and its name, so that it has both encodings.
 
 def protobuf(request):
-    out = b""
-    for field, values in request.items():
-        tag = int(field.split()[0]) << 3
-        for value in values if isinstance(values, list) else [values]:
-            if isinstance(value, int):
-                out += varint(tag) + varint(value)
-            else:
-                data = protobuf(value) if isinstance(value, dict) else value.encode() if isinstance(value, str) else value
-                out += varint(tag | 2) + varint(len(data)) + data
-    return out
+    return message(*((int(field.split()[0]), protobuf(value) if isinstance(value, dict) else value)
+                     for field, values in request.items() for value in (values if isinstance(values, list) else [values])))
 
 
 def as_json(value):
