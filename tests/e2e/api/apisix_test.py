@@ -1,18 +1,19 @@
-# Only in make prove: it needs nginx and lua-resty-etcd, and takes minutes.
 """APISIX's client library (lua-resty-etcd in nginx) with three members that know users, and with three of etcd's where that is built:
 it follows a configuration over as many events as an hour has seconds, while each member dies and comes back.
 `tests/prove patroni-and-apisix` installs it."""
 
 import json
 import os
-import shutil
 import subprocess
 import tempfile
 
-from harness import programs, tally
+import pytest
+
 from harness.cluster import Cluster
 from harness.programs import ROOT, kedgectl
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.own_suite("it needs nginx and lua-resty-etcd, and takes minutes")
 
 LIBRARY = os.path.join(ROOT, "build/interop/resty")
 MODULES = "/usr/lib/nginx/modules"
@@ -70,7 +71,6 @@ class Gateway:
     def close(self):
         self.process.terminate()
         self.process.wait(20)
-        shutil.rmtree(self.folder)
 
 
 def followed(gateway, events):
@@ -84,43 +84,28 @@ def followed(gateway, events):
           *gateway.seen().get("late_renewal", []))
 
 
-def test_apisix(program, keys):
+def test_apisix(program, folder, stack):
     """Tokens are signed: of others a member that was restarted knows none, and the library takes a new one after minutes."""
+    if not os.path.isdir(LIBRARY) or not os.path.exists(f"{MODULES}/ngx_http_lua_module.so"):
+        pytest.skip("needs lua-resty-etcd and nginx with Lua (tests/prove patroni-and-apisix)")
+    keys = os.path.join(folder, "jwt")
+    subprocess.run(["openssl", "genrsa", "-out", f"{keys}.key", "2048"], check=True, capture_output=True)
+    subprocess.run(["openssl", "rsa", "-in", f"{keys}.key", "-pubout", "-out", f"{keys}.pub"], check=True, capture_output=True)
     cluster = Cluster(3, f"--auth-token=jwt,pub-key={keys}.pub,priv-key={keys}.key,sign-method=RS256,ttl=10m", program=program)
-    gateway = None
-    try:
-        cluster.start()
-        for words in (("user", "add", "root:pw"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
-            done = kedgectl(*words, endpoints=cluster.endpoints)
-            check(done.status == 0, done)
-        gateway = Gateway(cluster)
-        for member, at in zip(cluster.members, range(EVENTS // 4, EVENTS, EVENTS // 4)):
-            wait_for(f"event {at}", lambda at=at: len(gateway.seen().get("event", [])) > at, 120)
-            member.kill()
-            member.start()
-        wait_for("all of it", lambda: "done" in gateway.seen(), 120)
-        seen = gateway.seen()
-        followed(gateway, seen["event"])
-        check(seen["version"][0]["version"]["etcdserver"].startswith("3."), seen["version"])
-        check_equal("the folder", seen["read"], [{"read": 1, "number": 0}])
-        check_equal("the lease's keys", seen["lease_keys"], [{"lease_keys": ["/server_info"]}])
-        check_equal("after it", seen["after_revoke"], [{"after_revoke": "none"}])
-    except BaseException:
-        if gateway:
-            print(gateway.log(), {kind: told[-2:] for kind, told in gateway.seen().items()})
-        raise
-    finally:
-        if gateway:
-            gateway.close()
-        cluster.close()
-
-
-if not os.environ.get("CLIENTS_ALL") or not os.path.isdir(LIBRARY) or not os.path.exists(f"{MODULES}/ngx_http_lua_module.so"):
-    tally.skip_all("takes minutes, lua-resty-etcd and nginx with Lua (tests/prove patroni-and-apisix)")
-with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as place:
-    pair = os.path.join(place, "jwt")
-    subprocess.run(["openssl", "genrsa", "-out", f"{pair}.key", "2048"], check=True, capture_output=True)
-    subprocess.run(["openssl", "rsa", "-in", f"{pair}.key", "-pubout", "-out", f"{pair}.pub"], check=True, capture_output=True)
-    for server in [programs.KEDGE] + [programs.ETCD] * programs.is_there(programs.ETCD):
-        tally.scenario(test_apisix, server, pair, name=f"APISIX's library with {os.path.basename(server)}")
-tally.end()
+    cluster.start()
+    for words in (("user", "add", "root:pw"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
+        done = kedgectl(*words, endpoints=cluster.endpoints)
+        check(done.status == 0, done)
+    gateway = Gateway(cluster)
+    stack.callback(gateway.close)
+    for member, at in zip(cluster.members, range(EVENTS // 4, EVENTS, EVENTS // 4)):
+        wait_for(f"event {at}", lambda at=at: len(gateway.seen().get("event", [])) > at, 120)
+        member.kill()
+        member.start()
+    wait_for("all of it", lambda: "done" in gateway.seen(), 120)
+    seen = gateway.seen()
+    followed(gateway, seen["event"])
+    check(seen["version"][0]["version"]["etcdserver"].startswith("3."), seen["version"])
+    check_equal("the folder", seen["read"], [{"read": 1, "number": 0}])
+    check_equal("the lease's keys", seen["lease_keys"], [{"lease_keys": ["/server_info"]}])
+    check_equal("after it", seen["after_revoke"], [{"after_revoke": "none"}])

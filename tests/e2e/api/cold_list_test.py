@@ -5,13 +5,16 @@ import json
 import os
 import queue
 
-from harness import cold, tally
+from harness import cold
 import grpc
+import pytest
 from harness.cluster import Stubs
 from etcd3.etcdrpc import rpc_pb2 as pb
-from harness.member import on_one_member
+from harness.member import Member
 from harness.programs import said
 from harness.tally import check, check_equal
+
+pytestmark = pytest.mark.root
 
 ROWS, BYTES, LONG = 4000, 5000, 1 << 20
 FEW = 40  # pages that it may wait for: the way to the first rows, and those of others
@@ -29,6 +32,20 @@ def fill(member):
             stubs.kv.Txn(pb.TxnRequest(success=[
                 pb.RequestOp(request_put=pb.PutRequest(key=b"k/%07d" % i, value=value(i))) for i in keys]), timeout=60)
         stubs.kv.Put(pb.PutRequest(key=b"long", value=b"x" * LONG), timeout=60)
+    return member
+
+
+@pytest.fixture(scope="module")
+def shared():
+    return fill(Member().start())
+
+
+@pytest.fixture
+def member(request, shared):
+    return fill(Member().start()) if hasattr(request, "param") else shared
+
+
+changes_keys = pytest.mark.parametrize("member", ["own_member"], indirect=True)
 
 
 def waits(member, work):
@@ -38,7 +55,7 @@ def waits(member, work):
     try:
         cold.cool(member.process.pid, store)
     except OSError as error:
-        raise tally.Skipped(f"pages can't be taken out of memory here: {error}") from error
+        pytest.skip(f"pages can't be taken out of memory here: {error}")
     before = cold.faults(member.process.pid)
     work()
     return cold.faults(member.process.pid) - before
@@ -62,14 +79,13 @@ def test_a_long_list_in_chunks(member):
         [value(i).decode() for i in range(ROWS)]))
 
 
-def test_a_short_list(member):
-    with Stubs(member) as stubs:
-        def pages():
-            """12 rows each."""
-            for first in range(0, ROWS, 400):
-                got = stubs.kv.Range(pb.RangeRequest(key=b"k/%07d" % first, range_end=b"l", limit=12), timeout=60)
-                check_equal("values", [kv.value for kv in got.kvs], [value(i) for i in range(first, first + 12)])
-        few(member, pages)
+def test_a_short_list(member, stubs):
+    def pages():
+        """12 rows each."""
+        for first in range(0, ROWS, 400):
+            got = stubs.kv.Range(pb.RangeRequest(key=b"k/%07d" % first, range_end=b"l", limit=12), timeout=60)
+            check_equal("values", [kv.value for kv in got.kvs], [value(i) for i in range(first, first + 12)])
+    few(member, pages)
 
 
 def test_a_list_through_the_gateway(member):
@@ -107,47 +123,43 @@ def scattered(count, first):
     return [(first + i * 17) % ROWS for i in range(count)]
 
 
-def test_gets(member):
-    with Stubs(member) as stubs:
-        def get():
-            for i in scattered(200, 0):
-                got = stubs.kv.Range(pb.RangeRequest(key=key(i), serializable=i % 2 == 0), timeout=60)
-                check_equal("the response", (got.count, got.more, [kv.value for kv in got.kvs]), (1, False, [value(i)]))
-        few(member, get)
+def test_gets(member, stubs):
+    def get():
+        for i in scattered(200, 0):
+            got = stubs.kv.Range(pb.RangeRequest(key=key(i), serializable=i % 2 == 0), timeout=60)
+            check_equal("the response", (got.count, got.more, [kv.value for kv in got.kvs]), (1, False, [value(i)]))
+    few(member, get)
 
 
-def test_more_gets_at_once_than_the_backend_has_read_transactions(member):
-    with Stubs(member) as stubs:
-        def get():
-            calls = {i: stubs.kv.Range.future(pb.RangeRequest(key=key(i)), timeout=60) for i in scattered(800, 1)}
-            for i, call in calls.items():
-                check_equal("the value", call.result().kvs[0].value, value(i))
-        few(member, get)
+def test_more_gets_at_once_than_the_backend_has_read_transactions(member, stubs):
+    def get():
+        calls = {i: stubs.kv.Range.future(pb.RangeRequest(key=key(i)), timeout=60) for i in scattered(800, 1)}
+        for i, call in calls.items():
+            check_equal("the value", call.result().kvs[0].value, value(i))
+    few(member, get)
 
 
-def test_ranges_in_transactions(member):
+def test_ranges_in_transactions(member, stubs):
     """Every other transaction also writes, so its ranges are part of applying an entry."""
-    with Stubs(member) as stubs:
-        def read():
-            for i in range(0, ROWS, 40):
-                ops = [pb.RequestOp(request_range=pb.RangeRequest(key=key(i))),
-                       pb.RequestOp(request_range=pb.RangeRequest(key=key(i + 1), range_end=b"l", limit=2))]
-                ops += [pb.RequestOp(request_put=pb.PutRequest(key=b"other", value=b"v"))] * (i // 40 % 2)
-                one, two = (r.response_range for r in stubs.kv.Txn(pb.TxnRequest(success=ops), timeout=60).responses[:2])
-                check_equal("values", [kv.value for kv in [*one.kvs, *two.kvs]], [value(i + j) for j in range(3)])
-                check_equal("count and more", (two.count, two.more), (ROWS - i - 1, True))
-        few(member, read)
+    def read():
+        for i in range(0, ROWS, 40):
+            ops = [pb.RequestOp(request_range=pb.RangeRequest(key=key(i))),
+                   pb.RequestOp(request_range=pb.RangeRequest(key=key(i + 1), range_end=b"l", limit=2))]
+            ops += [pb.RequestOp(request_put=pb.PutRequest(key=b"other", value=b"v"))] * (i // 40 % 2)
+            one, two = (r.response_range for r in stubs.kv.Txn(pb.TxnRequest(success=ops), timeout=60).responses[:2])
+            check_equal("values", [kv.value for kv in [*one.kvs, *two.kvs]], [value(i + j) for j in range(3)])
+            check_equal("count and more", (two.count, two.more), (ROWS - i - 1, True))
+    few(member, read)
 
 
-def test_a_list_sorted_by_value(member):
+def test_a_list_sorted_by_value(member, stubs):
     request = pb.RangeRequest(key=b"k/", range_end=b"l", limit=3, sort_target=pb.RangeRequest.VALUE,
                               sort_order=pb.RangeRequest.DESCEND)
     in_txn = pb.TxnRequest(success=[pb.RequestOp(request_range=request)])
-    with Stubs(member) as stubs:
-        for read in (lambda: stubs.kv.Range(request, timeout=60),
-                     lambda: stubs.kv.Txn(in_txn, timeout=60).responses[0].response_range):
-            few(member, lambda: check_equal("values", [kv.value for kv in read().kvs],
-                                            [value(ROWS - i) for i in (1, 2, 3)]))
+    for read in (lambda: stubs.kv.Range(request, timeout=60),
+                 lambda: stubs.kv.Txn(in_txn, timeout=60).responses[0].response_range):
+        few(member, lambda: check_equal("values", [kv.value for kv in read().kvs],
+                                        [value(ROWS - i) for i in (1, 2, 3)]))
 
 
 def history(stubs, count, **request):
@@ -164,51 +176,42 @@ def history(stubs, count, **request):
     return events[:count]
 
 
-def test_history(member):
-    with Stubs(member) as stubs:
-        few(member, lambda: check_equal("events", [e.kv.value for e in history(stubs, ROWS, start_revision=1)],
-                                        [value(i * 1237 % ROWS) for i in range(ROWS)]))
+def test_history(member, stubs):
+    few(member, lambda: check_equal("events", [e.kv.value for e in history(stubs, ROWS, start_revision=1)],
+                                    [value(i * 1237 % ROWS) for i in range(ROWS)]))
 
 
-def test_previous_values_of_writes_and_of_history(member):
-    """It changes keys, so it runs after the tests that read them."""
+@changes_keys
+def test_previous_values_of_writes_and_of_history(member, stubs):
     changed, revisions = range(0, ROWS, 40), []
-    with Stubs(member) as stubs:
-        def write():
-            for i in changed:
-                put = stubs.kv.Put(pb.PutRequest(key=key(i), value=b"new", prev_kv=True), timeout=60)
-                revisions.append(put.header.revision)
-                deleted = stubs.kv.DeleteRange(pb.DeleteRangeRequest(key=key(i), range_end=key(i + 2), prev_kv=True), timeout=60)
-                check_equal("previous values", [kv.value for kv in [put.prev_kv, *deleted.prev_kvs]], [value(i), b"new", value(i + 1)])
+    def write():
+        for i in changed:
+            put = stubs.kv.Put(pb.PutRequest(key=key(i), value=b"new", prev_kv=True), timeout=60)
+            revisions.append(put.header.revision)
+            deleted = stubs.kv.DeleteRange(pb.DeleteRangeRequest(key=key(i), range_end=key(i + 2), prev_kv=True), timeout=60)
+            check_equal("previous values", [kv.value for kv in [put.prev_kv, *deleted.prev_kvs]], [value(i), b"new", value(i + 1)])
 
-        def watch():
-            events = history(stubs, 3 * len(changed), start_revision=revisions[0], prev_kv=True)
-            check_equal("previous values", [e.prev_kv.value for e in events],
-                        [v for i in changed for v in (value(i), b"new", value(i + 1))])
-        few(member, write)
-        few(member, watch)
+    def watch():
+        events = history(stubs, 3 * len(changed), start_revision=revisions[0], prev_kv=True)
+        check_equal("previous values", [e.prev_kv.value for e in events],
+                    [v for i in changed for v in (value(i), b"new", value(i + 1))])
+    few(member, write)
+    few(member, watch)
 
 
-def test_keys_only_reads_the_leases_of_changed_keys(member):
+@changes_keys
+def test_keys_only_reads_the_leases_of_changed_keys(member, stubs):
     """The lease table serves the other keys."""
-    with Stubs(member) as stubs:
-        leases = [0, *(stubs.lease.LeaseGrant(pb.LeaseGrantRequest(TTL=3600), timeout=60).ID for _ in range(2))]
+    leases = [0, *(stubs.lease.LeaseGrant(pb.LeaseGrantRequest(TTL=3600), timeout=60).ID for _ in range(2))]
 
-        def put(keys, shift):
-            return stubs.kv.Txn(pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(
-                key=key(i), value=value(i), lease=leases[(i + shift) % 3])) for i in keys]), timeout=60).header.revision
+    def put(keys, shift):
+        return stubs.kv.Txn(pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(
+            key=key(i), value=value(i), lease=leases[(i + shift) % 3])) for i in keys]), timeout=60).header.revision
 
-        revision = max(put(range(first, 600, 6), 0) for first in range(6))
-        for first in range(4):
-            put(range(first, 600, 6), 1)
-        for order, step in ((pb.RangeRequest.NONE, 1), (pb.RangeRequest.DESCEND, -1)):
-            request = pb.RangeRequest(key=key(0), range_end=key(600), keys_only=True, revision=revision, sort_order=order)
-            few(member, lambda r=request, s=step: check_equal(
-                "leases", [kv.lease for kv in stubs.kv.Range(r, timeout=60).kvs][::s], leases * 200))
-
-
-on_one_member([test_a_long_list, test_a_long_list_in_chunks, test_a_short_list, test_a_list_through_the_gateway,
-               test_clients_that_leave_meanwhile,
-               test_a_long_value, test_gets, test_more_gets_at_once_than_the_backend_has_read_transactions,
-               test_ranges_in_transactions, test_a_list_sorted_by_value, test_history,
-               test_previous_values_of_writes_and_of_history, test_keys_only_reads_the_leases_of_changed_keys], fill)
+    revision = max(put(range(first, 600, 6), 0) for first in range(6))
+    for first in range(4):
+        put(range(first, 600, 6), 1)
+    for order, step in ((pb.RangeRequest.NONE, 1), (pb.RangeRequest.DESCEND, -1)):
+        request = pb.RangeRequest(key=key(0), range_end=key(600), keys_only=True, revision=revision, sort_order=order)
+        few(member, lambda r=request, s=step: check_equal(
+            "leases", [kv.lease for kv in stubs.kv.Range(r, timeout=60).kvs][::s], leases * 200))

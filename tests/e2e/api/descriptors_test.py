@@ -5,13 +5,18 @@ cluster's clients."""
 import http.client
 import json
 import re
+import resource
 import socket
+
+import pytest
 
 from harness import tally
 from harness.log import Log
 from harness.member import Member
 from harness.ports import free_port
 from harness.tally import equal, expect
+
+pytestmark = pytest.mark.exposed
 
 LIMIT = 200
 FULL = "connection limit reached; new connections wait until others close"
@@ -30,7 +35,7 @@ def silent(port, count):
     return [socket.create_connection(("127.0.0.1", port), timeout=5) for _ in range(count)]
 
 
-def others_are_served_and_the_log_tells_who_waits():
+def test_others_are_served_and_the_log_tells_who_waits():
     metrics = free_port()
     with Member(f"--listen-metrics-urls=http://127.0.0.1:{metrics}", "--snapshot-count=20") as member:
         member.under = ["prlimit", f"--nofile={LIMIT}:{LIMIT}"]
@@ -60,7 +65,10 @@ def others_are_served_and_the_log_tells_who_waits():
         equal("lines about those who wait, in the end", len(log.lines(FULL)), len(ports))
 
 
-def the_soft_limit_is_no_limit():
+def test_the_soft_limit_is_no_limit(stack):
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)  # the test's own soft limit may be 1024 too
+    stack.callback(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limits[1], limits[1]))
     with Member() as member:
         member.under = ["prlimit", "--nofile=1024:1400"]
         log = Log(member)
@@ -73,8 +81,3 @@ def the_soft_limit_is_no_limit():
         equal("lines that it comes near", len(log.lines("80% of file descriptors are used")), 1)
         for connection in silent_ones:
             connection.close()
-
-
-for test in (others_are_served_and_the_log_tells_who_waits, the_soft_limit_is_no_limit):
-    tally.scenario(test)
-tally.end()

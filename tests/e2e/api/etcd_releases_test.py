@@ -1,4 +1,3 @@
-# Only in make prove with the thread sanitizer: other tests run the same threads.
 """Behavior that etcd 3.7.5 has and that etcd 3.8 and Kubernetes 1.38 rely on. Where etcd is built, it runs the same checks."""
 
 import glob
@@ -9,15 +8,18 @@ import struct
 import urllib.error
 import urllib.request
 
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import programs, tally
-from harness.clients.protobuf_wire import field
+from harness import programs
+from harness.clients.protobuf_wire import decode, field
 from harness.cluster import Cluster, Stubs
 from harness.log import Log
 from harness.member import Member
 from harness.programs import said
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.slow("other tests run the same threads", sanitizer="thread")
 
 FLAGS = ["--snapshot-count=5", "--snapshot-catchup-entries=7", "--heartbeat-interval=50", "--election-timeout=600",
          "--auto-compaction-retention=2h", "--cors=https://b:1,https://a:1", "--feature-gates=LeaseCheckpoint=true",
@@ -26,53 +28,53 @@ ETCD36 = os.path.join(programs.OFFICIAL, "etcd36")
 NOT_IN_KEDGE = {"git-sha", "go-version", "go-os", "go-arch", "max-cpu-set", "max-cpu-available", "downgrade-check-interval"}
 
 
+@pytest.fixture
+def member(program):
+    return Member(*FLAGS, program=program).start()
+
+
 def streamed_keys(stubs, request):
     call = stubs.channel.unary_stream("/etcdserverpb.KV/RangeStream", pb.RangeRequest.SerializeToString)
-    keys = []
-    for message in call(request, timeout=60):
-        start = next(i for i in range(1, len(message)) if message[i] < 128) + 1  # after the tag and the length
-        keys += [kv.key for kv in pb.RangeResponse.FromString(message[start:]).kvs]
-    return keys
+    return [kv.key for message in call(request, timeout=60) for kv in pb.RangeResponse.FromString(decode(message)[1][0]).kvs]
 
 
-def test_a_stream_with_a_sort_target_is_sorted(member):
+@pytest.mark.quick
+def test_a_stream_with_a_sort_target_is_sorted(member, stubs):
     keys = [b"s/%02d" % i for i in reversed(range(25))]
-    with Stubs(member) as stubs:
-        for key in keys:
-            stubs.put(key)
-        request = pb.RangeRequest(key=b"s/20", range_end=b"s0", sort_target=pb.RangeRequest.MOD)
-        check_equal("one chunk", streamed_keys(stubs, request), keys[:5])
-        if member.program == programs.KEDGE:  # etcd repeats keys after its first chunk
-            request.key = b"s/"
-            check_equal("several chunks", streamed_keys(stubs, request), keys)
+    for key in keys:
+        stubs.put(key)
+    request = pb.RangeRequest(key=b"s/20", range_end=b"s0", sort_target=pb.RangeRequest.MOD)
+    check_equal("one chunk", streamed_keys(stubs, request), keys[:5])
+    if member.program == programs.KEDGE:  # etcd repeats keys after its first chunk
+        request.key = b"s/"
+        check_equal("several chunks", streamed_keys(stubs, request), keys)
 
 
-def test_an_explicit_empty_range_end_means_one_key(member):
-    with Stubs(member) as stubs:
-        for key in b"e1", b"e2":
-            stubs.put(key)
-        request = field(1, b"e1") + field(2, b"")
-        found = stubs.channel.unary_unary("/etcdserverpb.KV/Range")(request, timeout=60)
-        check_equal("keys found", pb.RangeResponse.FromString(found).count, 1)
-        deleted = stubs.channel.unary_unary("/etcdserverpb.KV/DeleteRange")(request, timeout=60)
-        check_equal("keys deleted", pb.DeleteRangeResponse.FromString(deleted).deleted, 1)
+def test_an_explicit_empty_range_end_means_one_key(stubs):
+    for key in b"e1", b"e2":
+        stubs.put(key)
+    request = field(1, b"e1") + field(2, b"")
+    found = stubs.channel.unary_unary("/etcdserverpb.KV/Range")(request, timeout=60)
+    check_equal("keys found", pb.RangeResponse.FromString(found).count, 1)
+    deleted = stubs.channel.unary_unary("/etcdserverpb.KV/DeleteRange")(request, timeout=60)
+    check_equal("keys deleted", pb.DeleteRangeResponse.FromString(deleted).deleted, 1)
 
 
-def test_a_failed_transaction_has_the_exact_revision(member):
+@pytest.mark.quick
+def test_a_failed_transaction_has_the_exact_revision(stubs):
     """After a conflict, kube-apiserver 1.38 waits for its cache to reach that revision."""
     compare = pb.Compare(key=b"t", target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=1)
     update = [pb.RequestOp(request_put=pb.PutRequest(key=b"t"))]
-    with Stubs(member) as stubs:
-        for failure in [], [pb.RequestOp(request_range=pb.RangeRequest(key=b"t"))]:
-            before = stubs.put(b"t")
-            conflict = pb.TxnRequest(compare=[compare], success=update, failure=failure)
-            response = stubs.kv.Txn(conflict, timeout=60)
-            check_equal("result and revision", (response.succeeded, response.header.revision), (False, before))
-        # Writes that are applied in the same batch, but after the conflict, must not count.
-        calls = [stubs.kv.Txn.future(conflict, timeout=60) if i % 2 else stubs.kv.Put.future(pb.PutRequest(key=b"t"), timeout=60)
-                 for i in range(40)]
-        for response in [call.result() for call in calls][1::2]:
-            check_equal("revision", response.header.revision, response.responses[0].response_range.kvs[0].mod_revision)
+    for failure in [], [pb.RequestOp(request_range=pb.RangeRequest(key=b"t"))]:
+        before = stubs.put(b"t")
+        conflict = pb.TxnRequest(compare=[compare], success=update, failure=failure)
+        response = stubs.kv.Txn(conflict, timeout=60)
+        check_equal("result and revision", (response.succeeded, response.header.revision), (False, before))
+    # Writes that are applied in the same batch, but after the conflict, must not count.
+    calls = [stubs.kv.Txn.future(conflict, timeout=60) if i % 2 else stubs.kv.Put.future(pb.PutRequest(key=b"t"), timeout=60)
+             for i in range(40)]
+    for response in [call.result() for call in calls][1::2]:
+        check_equal("revision", response.header.revision, response.responses[0].response_range.kvs[0].mod_revision)
 
 
 def settings(member):
@@ -91,6 +93,9 @@ def test_the_startup_line_has_the_settings(member):
 
 def test_kedge_starts_without_snap_files(member):
     """etcd 3.8 records a snapshot only in the WAL."""
+    with Stubs(member) as stubs:
+        for i in range(30):
+            stubs.put(b"k%d" % i)
     pattern = os.path.join(member.data, "member/snap/*.snap")
     wait_for("a .snap file", lambda: glob.glob(pattern))
     keys = said(member, "get", "", "--from-key")
@@ -102,7 +107,7 @@ def test_kedge_starts_without_snap_files(member):
     check(settings(member)["member-initialized"], "the startup line reports a new member")
 
 
-def force_new_cluster_refuses_a_store_ahead_of_the_wal():
+def test_force_new_cluster_refuses_a_store_ahead_of_the_wal():
     with Member() as member:
         wal = os.path.join(member.data, "member/wal")
         member.start().stop()
@@ -119,7 +124,8 @@ def force_new_cluster_refuses_a_store_ahead_of_the_wal():
         check("log ends before the database's last applied entry" in member.output(1), member.output())
 
 
-def same_startup_line():
+@pytest.mark.etcd
+def test_same_startup_line():
     """The same flags, and the same directory, because it is in the line."""
     with Member(*FLAGS) as member:
         lines = []
@@ -139,8 +145,11 @@ def committed(member):
     return status.raftIndex, status.raftTerm
 
 
-def a_password_need_not_be_utf8(program):
+@pytest.mark.parametrize("program", [programs.KEDGE, pytest.param(ETCD36, marks=pytest.mark.etcd)], ids=os.path.basename)
+def test_a_password_need_not_be_utf8(program):
     """etcd 3.7 cannot decode such a password, so it must stay out of the WAL."""
+    if not os.access(program, os.X_OK):
+        pytest.skip("etcd36 is not built")
     first, second = os.fsdecode(b"mot-de-pass\xe9"), os.fsdecode(b"mot-de-pass\xe8")
     with Member("--bcrypt-cost=4", program=program) as member:
         said(member.start(), "user", "add", f"root:{first}")
@@ -154,7 +163,8 @@ def a_password_need_not_be_utf8(program):
             check(b"mot-de-pass" not in wal.read(), "the WAL has a password")
 
 
-def keys_only_has_leases_after_a_restart():
+@pytest.mark.quick
+def test_keys_only_has_leases_after_a_restart():
     with Member() as member:
         lease = said(member.start(), "lease", "grant", "600").split()[1]
         said(member, "put", "a", "v", f"--lease={lease}")
@@ -167,7 +177,7 @@ def keys_only_has_leases_after_a_restart():
             check_equal(f"the leases (index cache: {cached})", [kv.get("lease", 0) for kv in kvs], [int(lease, 16), 0])
 
 
-def snapshot_without_v2_data():
+def test_snapshot_without_v2_data():
     """The test plays an etcd 3.8 leader, whose Raft snapshot has metadata but no data."""
     with Cluster(2) as cluster:
         leader, late = cluster.members
@@ -188,8 +198,7 @@ def snapshot_without_v2_data():
         with urllib.request.urlopen(leader.peer_url + "/members", timeout=60) as response:
             cluster_id = response.headers["X-Etcd-Cluster-Id"]
             ids = {member["name"]: member["id"] for member in json.load(response)}
-        for member in cluster.members:
-            member.kill()
+        cluster.kill()
         shutil.rmtree(late.data)
         os.rename(late.data + ".old", late.data)
         log = Log(late)
@@ -213,19 +222,3 @@ def snapshot_without_v2_data():
         log.wait_for("applied snapshot", 60)
         leader.start()
         check_equal("the key", said(late.wait_ready(), "get", "key", "--consistency=s"), "key\nvalue\n")
-
-
-for program in [programs.KEDGE] + [programs.ETCD] * programs.is_there(programs.ETCD):
-    with Member(*FLAGS, program=program) as server:
-        server.start()
-        for test in tally.scenarios(dict(globals())):
-            tally.scenario(test, server, name=f"{test.__name__} ({os.path.basename(program)})", state=server.output)
-if programs.is_there(programs.ETCD):
-    tally.scenario(same_startup_line)
-tally.scenario(force_new_cluster_refuses_a_store_ahead_of_the_wal)
-tally.scenario(a_password_need_not_be_utf8, programs.KEDGE)
-if programs.is_there(ETCD36):
-    tally.scenario(a_password_need_not_be_utf8, ETCD36)
-tally.scenario(keys_only_has_leases_after_a_restart)
-tally.scenario(snapshot_without_v2_data)
-tally.end()

@@ -4,11 +4,13 @@ window back; a stalled reader of a big answer hurts nobody else."""
 import os
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
-from harness.member import Member
-from harness.tally import end, equal
+from harness.tally import equal
+
+pytestmark = [pytest.mark.quick, pytest.mark.exposed]
 
 
 def code(call, request, **options):
@@ -19,7 +21,7 @@ def code(call, request, **options):
         return error.code().name
 
 
-with Member().start() as member:
+def test_refused_requests_and_stalled_readers_leave_the_window_open(member):
     big = os.urandom(500000)
     with grpc.insecure_channel(member.endpoint, options=[("grpc.max_receive_message_length", -1),
                                                          ("grpc.max_send_message_length", -1)]) as channel:
@@ -45,4 +47,3 @@ with Member().start() as member:
             c.close()
         equal("the whole of it", sum(len(r.value) for r in kv.Range(everything, timeout=30).kvs), 20 * 500000)
     equal("stop", member.stop() in (0, -15), True)
-end()

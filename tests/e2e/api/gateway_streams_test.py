@@ -6,14 +6,22 @@ import json
 import socket
 import time
 
-from harness import tally
+import pytest
+
 from harness.clients.gateway import b64, post
 from harness.member import Member
-from harness.programs import ETCD, has_sanitizer, is_there
+from harness.programs import ETCD, has_sanitizer
 from harness.tally import check, check_equal, wait_for
 from harness.clients.websocket import Websocket
 
+pytestmark = pytest.mark.exposed
+
 MASKED = {"cluster_id", "member_id", "raft_term"}
+
+
+@pytest.fixture
+def kedge(member):
+    return member
 
 
 class Stream:
@@ -28,13 +36,6 @@ class Stream:
     def line(self):
         text = self.answer.readline()
         return masked(json.loads(text)) if text else None
-
-    def silent(self, seconds=0.5):
-        self.link.sock.settimeout(seconds)
-        try:
-            return self.answer.readline() is None
-        except OSError:
-            return True
 
     def close(self):
         self.link.close()
@@ -89,20 +90,10 @@ def keepalive_story(member):
     return lines
 
 
-def test_a_stream_tells_nginx_not_to_buffer_it(kedge, _):
+def test_a_stream_tells_nginx_not_to_buffer_it(kedge):
     stream = Stream(kedge, "watch", create("unbuffered"))
     check_equal("the header", stream.answer.getheader("X-Accel-Buffering"), "no")
     stream.close()
-
-
-def test_each_line_is_etcds(kedge, etcd):
-    if etcd is None:
-        raise tally.Skipped("there is no build/interop/bin/etcd")
-    for story in (watch_story, keepalive_story):
-        got, wanted = story(kedge), story(etcd)
-        for mine, other in zip(got, wanted):
-            check_equal(story.__name__, mine, other)
-        check_equal("lines", len(got), len(wanted))
 
 
 def socket_story(member):
@@ -130,12 +121,19 @@ def socket_story(member):
     return lines
 
 
-def test_pages_of_browsers_have_websockets(kedge, etcd):
+@pytest.mark.etcd
+@pytest.mark.parametrize("story", [watch_story, keepalive_story, socket_story])
+def test_each_line_is_etcds(kedge, story):
+    got, wanted = story(kedge), story(Member(program=ETCD).start())
+    for mine, other in zip(got, wanted):
+        check_equal(story.__name__, mine, other)
+    check_equal("lines", len(got), len(wanted))
+
+
+@pytest.mark.quick
+def test_pages_of_browsers_have_websockets(kedge):
     got = socket_story(kedge)
     check_equal("the protocol goes on", got[0], 101)
-    if etcd:
-        for mine, other in zip(got, socket_story(etcd)):
-            check_equal("a line", mine, other)
     check_equal("one request, no answer that goes on", Websocket(kedge, "kv/range").status, 501)
     bad = Websocket(kedge, "watch")
     bad.link.sendall(b"\x81\x01x")  # not masked
@@ -147,10 +145,10 @@ def test_pages_of_browsers_have_websockets(kedge, etcd):
     many.close()
 
 
-def test_pongs_do_not_heap_up(kedge, _):
+def test_pongs_do_not_heap_up(kedge):
     """A client that pings on and reads nothing costs no more than a socket's buffers."""
     if has_sanitizer():
-        raise tally.Skipped("a sanitizer keeps what was freed")
+        pytest.skip("a sanitizer keeps what was freed")
     lazy, ping = Websocket(kedge, "watch"), b"\x89\xfd" + bytes(4) + b"p" * 125
     before = kedge.anonymous_kb()
     for _ in range(240):  # 31 MB
@@ -159,7 +157,7 @@ def test_pongs_do_not_heap_up(kedge, _):
     lazy.close()
 
 
-def test_pipelined_responses_do_not_heap_up(kedge, _):
+def test_pipelined_responses_do_not_heap_up(kedge):
     post(kedge, "kv/put", {"key": b64("pipelined"), "value": b64("x" * 40000)})
     body = json.dumps({"key": b64("pipelined"), "serializable": True})
     request = f"POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
@@ -171,7 +169,7 @@ def test_pipelined_responses_do_not_heap_up(kedge, _):
     check(received.count(b"HTTP/1.1 200") < 400 and received.endswith(b"429 Too Many Requests"), received[-100:])
 
 
-def test_a_watch_lives_until_its_caller_goes(kedge, _):
+def test_a_watch_lives_until_its_caller_goes(kedge):
     watch = Stream(kedge, "watch", create("long"))
     check("created" in watch.line()["result"], "it begins")
     for i in range(500):
@@ -185,7 +183,7 @@ def test_a_watch_lives_until_its_caller_goes(kedge, _):
     check("kvs" in post(kedge, "kv/range", {"key": b64("long")}), "the member goes on")
 
 
-def test_who_reads_nothing_holds_nobody_up(kedge, _):
+def test_who_reads_nothing_holds_nobody_up(kedge):
     lazy, value = Stream(kedge, "watch", create("slow")), b64("v" * 100000)
     for _ in range(200):  # 20 MB, which no socket's buffers take
         post(kedge, "kv/put", {"key": b64("slow"), "value": value})
@@ -197,7 +195,7 @@ def test_who_reads_nothing_holds_nobody_up(kedge, _):
     lazy.close()
 
 
-def test_a_member_that_stops_ends_them(kedge, _):
+def test_a_member_that_stops_ends_them(kedge):
     watch = Stream(kedge, "watch", create("x"))
     watch.line()
     begun = time.monotonic()
@@ -205,16 +203,3 @@ def test_a_member_that_stops_ends_them(kedge, _):
     check(time.monotonic() - begun < 10, "it took long")
     wait_for("the end", lambda: not kedge.running())
     watch.close()
-
-
-kedge, etcd = Member(), Member(program=ETCD) if is_there(ETCD) else None
-try:
-    kedge.start()
-    if etcd:
-        etcd.start()
-    tally.in_turn(tally.scenarios(globals()), kedge, etcd, state=kedge.output)
-finally:
-    kedge.close()
-    if etcd:
-        etcd.close()
-tally.end()

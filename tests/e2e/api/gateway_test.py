@@ -4,10 +4,14 @@ but for ids, sizes and log indexes. Skipped where there is no etcd."""
 import http.client
 import json
 
+import pytest
+
 from harness import tally
 from harness.clients.gateway import b64
 from harness.member import Member
-from harness.programs import ETCD, is_there
+from harness.programs import ETCD
+
+pytestmark = [pytest.mark.exposed, pytest.mark.etcd]
 
 # Values that may differ, by their names: ids follow from ports, sizes and log indexes are each program's own, and etcd's
 # hash is over its bbolt file.
@@ -120,22 +124,8 @@ def requests():
         yield "POST", "/v3/kv/range", b'{"key":"Zm9v"}', {name: value}
 
 
-def main():
-    if not is_there(ETCD):
-        tally.skip_all("there is no build/interop/bin/etcd")
-    kedge, etcd = Member(), Member(program=ETCD)
-    try:
-        kedge.start()
-        etcd.start()
-        for request in requests():
-            got, wanted = ask(kedge.port, *request), ask(etcd.port, *request)
-            tally.expect(request, got == wanted, f"\n  kedge: {got}\n  etcd:  {wanted}")
-        kedge.stop()
-        etcd.stop()
-    finally:
-        kedge.close()
-        etcd.close()
-    tally.end()
-
-
-main()
+def test_each_answer_is_etcds():
+    kedge, etcd = Member().start(), Member(program=ETCD).start()
+    for request in requests():
+        got, wanted = ask(kedge.port, *request), ask(etcd.port, *request)
+        tally.expect(request, got == wanted, f"\n  kedge: {got}\n  etcd:  {wanted}")

@@ -1,16 +1,18 @@
-# Only in make prove: it waits three minutes for the kernel's TCP keepalive.
 """Connections whose other side is gone without a word, and quiet ones whose other side is there. The machines are network
-namespaces of this test's own, which need root. Passes on an etcd too, given its path."""
+namespaces of this test's own, which need root."""
 
 import os
 import subprocess
-import sys
 import time
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
 from harness.member import Member
 from harness.programs import KEDGECTL, said
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = [pytest.mark.slow("it waits three minutes for the kernel's TCP keepalive"), pytest.mark.root, pytest.mark.isolated]
 
 SERVER, CLIENT = "10.99.0.1", "10.99.0.2"
 
@@ -37,10 +39,6 @@ class Machine:
     def pull_the_plug(self):
         shell(*self.inside("ip", "link", "set", "client", "down"))
 
-    def close(self):
-        self.process.kill()
-        self.process.wait()
-
 
 def connections(member, client):
     """The other ends of the server's connections with this address."""
@@ -56,51 +54,29 @@ def begin_watch(member, key, *before):
 def forgotten(program, flags, busy, least, most):
     """Within so many seconds the server forgets who is gone, and keeps who is quiet."""
     machine, member = Machine(), Member(*flags, program=program)
-    member.endpoint, watches = f"{SERVER}:{member.port}", []
-    try:
-        member.start()
-        watches = [begin_watch(member, "there", *machine.inside()), begin_watch(member, "here")]
-        wait_for("connections", lambda: connections(member, CLIENT) and connections(member, SERVER))
-        time.sleep(1)
-        here = connections(member, SERVER)
-        machine.pull_the_plug()
-        begun = time.monotonic()
-        if busy:
-            said(member, "put", "there", "event")
-        wait_for("its end", lambda: not connections(member, CLIENT), most + 10)
-        took = time.monotonic() - begun
-        check(least < took < most, f"forgotten after {took:.1f} s")
-        check_equal("the one that is here", [c for c in connections(member, SERVER) if c in here], here)
-        said(member, "put", "here", "event")
-        check_equal("its event", watches[1].stdout.readline(), b"PUT\n")
-    finally:
-        for watch in watches:
-            watch.kill()
-            watch.communicate()
-        member.close()
-        machine.close()
+    member.endpoint = f"{SERVER}:{member.port}"
+    member.start()
+    watches = [begin_watch(member, "there", *machine.inside()), begin_watch(member, "here")]
+    wait_for("connections", lambda: connections(member, CLIENT) and connections(member, SERVER))
+    time.sleep(1)
+    here = connections(member, SERVER)
+    machine.pull_the_plug()
+    begun = time.monotonic()
+    if busy:
+        said(member, "put", "there", "event")
+    wait_for("its end", lambda: not connections(member, CLIENT), most + 10)
+    took = time.monotonic() - begun
+    check(least < took < most, f"forgotten after {took:.1f} s")
+    check_equal("the one that is here", [c for c in connections(member, SERVER) if c in here], here)
+    said(member, "put", "here", "event")
+    check_equal("its event", watches[1].stdout.readline(), b"PUT\n")
 
 
 def test_an_idle_client_is_forgotten_as_etcd_does_it(program):
-    if programs.has_sanitizer(program or programs.KEDGE):
-        raise tally.Skipped("three minutes of the kernel's own, the same in every build")
+    if programs.has_sanitizer():
+        pytest.skip("three minutes of the kernel's own, the same in every build")
     forgotten(program, [], False, 100, 175)
 
 
 def test_pings_find_out_sooner_also_who_is_busy(program):
     forgotten(program, ["--grpc-keepalive-interval=10s", "--grpc-keepalive-timeout=5s"], True, 5, 25)
-
-
-def main():
-    program = next((argument for argument in sys.argv[1:] if argument != "--inside"), None)
-    if "--inside" not in sys.argv:
-        if subprocess.run(["unshare", "-n", "true"], check=False, stderr=subprocess.DEVNULL).returncode != 0:
-            tally.skip_all("no network namespaces here")
-        os.execvp("unshare", ["unshare", "-n", sys.executable, os.path.abspath(__file__), "--inside", *sys.argv[1:]])
-    shell("ip", "link", "set", "lo", "up")
-    for test in tally.scenarios(globals()):
-        tally.scenario(test, program)
-    tally.end()
-
-
-main()

@@ -7,22 +7,44 @@ import signal
 import urllib.request
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness import programs, tally
 from harness.clients.gateway import b64, post, token_of
 from harness.clients.metrics_page import Page
 from harness.clients.websocket import Websocket
-from harness.cluster import Cluster, Stubs
+from harness.cluster import Stubs
 from harness.grpc_proxy import Proxy
+from harness.subjects.users import USERS, run_commands
+
+pytestmark = [pytest.mark.exposed, pytest.mark.flags("--bcrypt-cost=4")]
 
 WINDOW = 1024
 SMALL, LARGE, MISSING, FORBIDDEN = 1, 2, 3, 4
 TTLS = {SMALL: 601, LARGE: 602, FORBIDDEN: 604}
 IDS = [LARGE if i % 100 == 0 else MISSING if i % 7 == 0 else SMALL for i in range(WINDOW + 100)]
 RESPONSES = [(lease, TTLS.get(lease, 0)) for lease in IDS]
-USERS = ["user add root:r", "user grant-role root root", "user add alice:a", "role add r", "user grant-role alice r",
-         "role grant-permission r readwrite /a/ --prefix", "auth enable"]  # fmt: skip
+
+
+@pytest.fixture(autouse=True)
+def leader(cluster):
+    member = cluster.leader()
+    for lease, keys in {SMALL: ["/a/small"], LARGE: [f"/a/{i}" for i in range(100)], FORBIDDEN: ["/b"]}.items():
+        post(member, "lease/grant", {"ID": lease, "TTL": TTLS[lease]})
+        post(member, "kv/txn", {"success": [{"request_put": {"key": b64(key), "lease": lease}} for key in keys]})
+    return member
+
+
+@pytest.fixture
+def member(cluster):
+    return cluster.followers()[0]
+
+
+@pytest.fixture
+def token(member):
+    run_commands(member, USERS)
+    return token_of(member, "alice", "a")
 
 
 def received(member):
@@ -35,13 +57,11 @@ def without_round_trips(cluster, member):
     others, before = [m.process for m in cluster.members if m is not member], received(member)
     for process in others:
         process.send_signal(signal.SIGSTOP)
-    try:
-        yield
-        tally.until(lambda: received(member) - before >= WINDOW, 5)
-        tally.check_equal("renewals in progress", received(member) - before, WINDOW)
-    finally:
-        for process in others:
-            process.send_signal(signal.SIGCONT)
+    yield
+    tally.until(lambda: received(member) - before >= WINDOW, 5)
+    tally.check_equal("renewals in progress", received(member) - before, WINDOW)
+    for process in others:
+        process.send_signal(signal.SIGCONT)
 
 
 def open_stream(stubs, ids, token):
@@ -49,7 +69,7 @@ def open_stream(stubs, ids, token):
     return stubs.lease.LeaseKeepAlive(requests, timeout=60, metadata=[("token", token)] if token else None)
 
 
-def test_grpc(cluster, member, token, proxy=None):
+def check_grpc(cluster, member, token, proxy=None):
     ids = queue.SimpleQueue()
     with Stubs(proxy or member) as stubs:
         responses = open_stream(stubs, iter(ids.get, None), token)
@@ -61,69 +81,46 @@ def test_grpc(cluster, member, token, proxy=None):
         tally.check_equal("responses", [(r.ID, r.TTL) for r in responses], RESPONSES)
 
 
+def test_grpc(cluster, leader):
+    check_grpc(cluster, leader, None)
+
+
 def test_proxy(cluster, member, token):
     with Proxy(programs.KEDGE, f"--endpoints={member.endpoint}") as proxy:
-        test_grpc(cluster, member, token, proxy)
+        check_grpc(cluster, member, token, proxy)
 
 
 def from_json(response):
     return int(response["result"]["ID"]), int(response["result"].get("TTL", 0))
 
 
-def test_websocket(cluster, member, token):
-    with contextlib.closing(Websocket(member, "lease/keepalive", "Bearer", token)) as socket:
+def test_websocket(cluster, leader, token):
+    with contextlib.closing(Websocket(leader, "lease/keepalive", "Bearer", token)) as socket:
         socket.send({"ID": SMALL})
         socket.receive()
-        with without_round_trips(cluster, member):
+        with without_round_trips(cluster, leader):
             for lease in IDS:
                 socket.send({"ID": lease})
         tally.check_equal("responses", [from_json(socket.receive()) for _ in IDS], RESPONSES)
 
 
+@pytest.mark.quick
 def test_post(member):
     body = "".join(json.dumps({"ID": lease}) for lease in IDS).encode()
     with urllib.request.urlopen(f"http://{member.endpoint}/v3/lease/keepalive", body, timeout=60) as lines:
         tally.check_equal("responses", [from_json(json.loads(line)) for line in lines], RESPONSES)
 
 
-def test_a_denial_follows_the_earlier_responses(member, token):
-    with Stubs(member) as stubs:
-        responses, renewed = open_stream(stubs, [SMALL, LARGE, SMALL, FORBIDDEN, SMALL], token), []
-        with contextlib.suppress(grpc.RpcError):
-            renewed.extend(response.ID for response in responses)
-        tally.check_equal("result", (renewed, responses.code()), ([SMALL, LARGE, SMALL], grpc.StatusCode.PERMISSION_DENIED))
+def test_a_denial_follows_the_earlier_responses(token, stubs):
+    responses, renewed = open_stream(stubs, [SMALL, LARGE, SMALL, FORBIDDEN, SMALL], token), []
+    with contextlib.suppress(grpc.RpcError):
+        renewed.extend(response.ID for response in responses)
+    tally.check_equal("result", (renewed, responses.code()), ([SMALL, LARGE, SMALL], grpc.StatusCode.PERMISSION_DENIED))
 
 
-def test_a_client_leaves_with_renewals_in_progress(cluster, member):
-    with Stubs(member) as stubs:
-        with without_round_trips(cluster, member):
-            before, responses = received(member), open_stream(stubs, IDS, None)
-            tally.until(lambda: received(member) - before >= WINDOW, 5)
-            responses.cancel()
-        tally.check_equal("a new stream", [r.TTL for r in open_stream(stubs, [SMALL], None)], [TTLS[SMALL]])
-
-
-def create_leases(member):
-    for lease, keys in {SMALL: ["/a/small"], LARGE: [f"/a/{i}" for i in range(100)], FORBIDDEN: ["/b"]}.items():
-        post(member, "lease/grant", {"ID": lease, "TTL": TTLS[lease]})
-        post(member, "kv/txn", {"success": [{"request_put": {"key": b64(key), "lease": lease}} for key in keys]})
-
-
-def main():
-    with Cluster(3, "--bcrypt-cost=4") as cluster:
-        create_leases(cluster.start().leader())
-        tally.scenario(test_post, cluster.followers()[0])
-        tally.scenario(test_grpc, cluster, cluster.leader(), None)
-        tally.scenario(test_a_client_leaves_with_renewals_in_progress, cluster, cluster.followers()[0])
-        leader, follower = cluster.leader(), cluster.followers()[0]
-        for line in USERS:
-            programs.ctl(leader, *line.split())
-        token = token_of(follower, "alice", "a")
-        tally.scenario(test_a_denial_follows_the_earlier_responses, follower, token)
-        tally.scenario(test_proxy, cluster, follower, token)
-        tally.scenario(test_websocket, cluster, leader, token)
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()
+def test_a_client_leaves_with_renewals_in_progress(cluster, member, stubs):
+    with without_round_trips(cluster, member):
+        before, responses = received(member), open_stream(stubs, IDS, None)
+        tally.until(lambda: received(member) - before >= WINDOW, 5)
+        responses.cancel()
+    tally.check_equal("a new stream", [r.TTL for r in open_stream(stubs, [SMALL], None)], [TTLS[SMALL]])

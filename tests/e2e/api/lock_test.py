@@ -34,6 +34,7 @@ def wait_for_keys(member, prefix, count):
     wait_for(f"{count} keys {prefix}", lambda: len(keys(member, prefix)) == count, 20)
 
 
+@pytest.mark.quick
 def test_a_json_client_that_disconnects_leaves_the_queue(member):
     held = post(member, "lock/lock", {"name": b64("json")})
     waiter = http.client.HTTPConnection(member.endpoint, timeout=20)
@@ -73,6 +74,7 @@ def test_one_at_a_time(member):
         check_equal("turns", f.read(), "in\nout\n" * len(programs))
 
 
+@pytest.mark.quick
 def test_a_signal_gives_the_lock_back(member):
     holder = start(member, "lock", "s")
     key = holder.stdout.readline().strip()
@@ -115,6 +117,7 @@ def test_a_holder_that_dies_loses_the_lock_with_its_lease(member):
     check_equal("afterwards", waiter.communicate(timeout=30)[0], "mine\n")
 
 
+@pytest.mark.quick
 def test_elections_and_who_observes_them(member):
     observer = start(member, "elect", "-l", "e")
     one = start(member, "elect", "e", "one")

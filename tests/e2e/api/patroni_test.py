@@ -1,29 +1,28 @@
-# Only in make prove: it needs Patroni and PostgreSQL, and takes minutes.
 """Patroni keeps two PostgreSQL servers with three members as its store, and does the same with three of etcd's where that is built: one
 leads while it renews its lease, also over the death of the members' leader; when it dies the other one leads. Left running, it accepts writes
-again after `kedgeutl restore` and `recover`. `tests/prove patroni-and-apisix` installs Patroni. Arguments select scenarios by name."""
+again after `kedgeutl restore` and `recover`. `tests/prove patroni-and-apisix` installs Patroni."""
 
-import contextlib
 import glob
 import json
 import os
 import pwd
-import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.request
 
+import pytest
 import yaml
 
 from harness.clients import findings
-from harness import programs, tally
+from harness import programs
 from harness.cluster import Cluster
 from harness.ports import free_port
 from harness.programs import ROOT, kedgectl
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.own_suite("it needs Patroni and PostgreSQL, and takes minutes")
 
 PATRONI = os.path.join(ROOT, "build/interop/patroni")
 POSTGRES = sorted(glob.glob("/usr/lib/postgresql/*/bin/postgres"))
@@ -91,10 +90,6 @@ class Node:
         os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
 
-    def last_words(self):
-        with open(os.path.join(self.folder, "log"), encoding="utf-8", errors="replace") as log:
-            return "".join(log.readlines()[-25:])
-
 
 def lock(cluster):
     """Who has it, and since which revision."""
@@ -140,69 +135,53 @@ def fails_over(cluster, nodes):
     wait_for("the first one follows", lambda: leads(nodes, second), 60)
 
 
-@contextlib.contextmanager
-def running(program=None):
+def running(stack, program=None):
     """A cluster, a primary and a replica."""
+    if not os.path.isdir(PATRONI) or not POSTGRES:
+        pytest.skip("needs Patroni and PostgreSQL (tests/prove patroni-and-apisix)")
     cluster = Cluster(program=program)
-    folder = tempfile.mkdtemp(prefix="kedge-e2e.", dir="/tmp")
+    folder = tempfile.mkdtemp()
     owner = pwd.getpwnam("postgres") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
     os.chmod(folder, 0o755)
     nodes = [Node(cluster, name, folder, owner) for name in ("pg1", "pg2")]
-    try:
-        cluster.start()
-        nodes[0].start()
-        wait_for("one leads", lambda: nodes[0].list().get("pg1") == ("Leader", "running"), 60)
-        nodes[1].start()
-        wait_for("the other one follows", lambda: leads(nodes, nodes[0]), 60)
-        yield cluster, nodes
-    except BaseException:
-        print("\n".join(f"--- {node.name}\n{node.last_words()}" for node in nodes if node.process))
-        raise
-    finally:
-        for node in nodes:
-            node.kill()
-        cluster.close()
-        shutil.rmtree(folder)
+    for node in nodes:
+        stack.callback(node.kill)
+    cluster.start()
+    nodes[0].start()
+    wait_for("one leads", lambda: nodes[0].list().get("pg1") == ("Leader", "running"), 60)
+    nodes[1].start()
+    wait_for("the other one follows", lambda: leads(nodes, nodes[0]), 60)
+    return cluster, nodes
 
 
-def test_failover(program):
-    with running(program) as (cluster, nodes):
-        stays(cluster, nodes)
-        fails_over(cluster, nodes)
+def test_failover(program, stack):
+    cluster, nodes = running(stack, program)
+    stays(cluster, nodes)
+    fails_over(cluster, nodes)
 
 
-def test_writes_resume(command):
+@pytest.mark.parametrize("command", ["restore", "recover"])
+def test_writes_resume(command, stack):
     """Since 4.0.6, Patroni rejects a member whose Raft term is lower than one that it has seen under the same cluster ID."""
-    with running() as (cluster, nodes):
-        first = cluster.members[0]
-        snapshot = os.path.join(first.folder, "snapshot.db")
-        check_equal("a table", nodes[0].sql("CREATE TABLE t (a int)"), "CREATE TABLE")
-        programs.said(first, "snapshot", "save", snapshot)
-        cluster.raise_term()
-        raised = time.time()
-        wait_for("Patroni in the new term", lambda: all(node.store_last_seen() > raised + 2 for node in nodes), pause=0.2)
-        for member in cluster.members:
-            member.kill()
-        wait_for("a read-only PostgreSQL", lambda: nodes[0].sql("SELECT pg_is_in_recovery()") == "t", pause=0.2)
+    cluster, nodes = running(stack)
+    first = cluster.members[0]
+    snapshot = os.path.join(first.folder, "snapshot.db")
+    check_equal("a table", nodes[0].sql("CREATE TABLE t (a int)"), "CREATE TABLE")
+    programs.said(first, "snapshot", "save", snapshot)
+    cluster.raise_term()
+    raised = time.time()
+    wait_for("Patroni in the new term", lambda: all(node.store_last_seen() > raised + 2 for node in nodes), pause=0.2)
+    cluster.kill()
+    wait_for("a read-only PostgreSQL", lambda: nodes[0].sql("SELECT pg_is_in_recovery()") == "t", pause=0.2)
 
-        arguments = [snapshot, "--require-majority"] if command == "restore" else []
-        result = programs.kedgeutl(command, *arguments, first.config_flag())
-        check_equal(f"{command}: {result}", result.status, 0)
-        if command == "restore":
-            first.begin()
-            wait_for("the restored member", lambda: findings.overview(first), pause=0.1)
-            for member in cluster.members[1:]:
-                member.begin()
-        else:
-            first.start()
-        wait_for("a write", lambda: any(node.sql("INSERT INTO t VALUES (1)") == "INSERT 0 1" for node in nodes), TTL + 70, pause=0.5)
-
-
-if not os.environ.get("CLIENTS_ALL") or not os.path.isdir(PATRONI) or not POSTGRES:
-    tally.skip_all("takes minutes, Patroni and PostgreSQL (tests/prove patroni-and-apisix)")
-scenarios = {"kedge": (test_failover, programs.KEDGE), "restore": (test_writes_resume, "restore"), "recover": (test_writes_resume, "recover")}
-if programs.is_there(programs.ETCD):
-    scenarios["etcd"] = test_failover, programs.ETCD
-for chosen in sys.argv[1:] or scenarios:
-    tally.scenario(*scenarios[chosen], name=f"Patroni with {chosen}")
-tally.end()
+    arguments = [snapshot, "--require-majority"] if command == "restore" else []
+    result = programs.kedgeutl(command, *arguments, first.config_flag())
+    check_equal(f"{command}: {result}", result.status, 0)
+    if command == "restore":
+        first.begin()
+        wait_for("the restored member", lambda: findings.overview(first), pause=0.1)
+        for member in cluster.members[1:]:
+            member.begin()
+    else:
+        first.start()
+    wait_for("a write", lambda: any(node.sql("INSERT INTO t VALUES (1)") == "INSERT 0 1" for node in nodes), TTL + 70, pause=0.5)

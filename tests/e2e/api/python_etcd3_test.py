@@ -3,16 +3,18 @@ compaction and status."""
 
 import threading
 
-from harness.member import Member
-from harness.tally import end, equal, skip_all
+import etcd3
+import pytest
+from etcd3.etcdrpc import rpc_pb2 as pb
 
-try:
-    import etcd3
-    from etcd3.etcdrpc import rpc_pb2 as pb
-except ImportError:
-    skip_all("no python3-etcd3")
+from harness.tally import equal
 
-with Member().start() as member:
+pytestmark = [pytest.mark.quick, pytest.mark.exposed]
+
+
+# The client's watch thread has no other way to end than an exception on its closed channel.
+@pytest.mark.filterwarnings("ignore:Exception in thread etcd3_watch")
+def test_a_session(member):
     client = etcd3.client(host="127.0.0.1", port=member.port)
     client.put("k/1", "one")
     client.put("k/2", "two")
@@ -52,7 +54,7 @@ with Member().start() as member:
     client.put("w", "1")
     client.put("w", "2")
     client.delete("w")
-    done.wait(10)
+    done.wait(60)
     client.cancel_watch(watch)
     equal("watch", seen, [("PutEvent", b"w", b"1"), ("PutEvent", b"w", b"2"), ("DeleteEvent", b"w", b"")])
 
@@ -76,5 +78,5 @@ with Member().start() as member:
     except etcd3.exceptions.RevisionCompactedError as error:
         equal("watch below compaction", error.compacted_revision, revision)
     client.close()
+    client.watcher._callback_thread.join()
     equal("stop", member.stop() in (0, -15), True)
-end()

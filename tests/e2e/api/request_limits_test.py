@@ -9,15 +9,16 @@ import urllib.error
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness import tally
 from harness.clients import costly_requests as costly
 from harness.clients.gateway import b64, post
-from harness.cluster import Stubs
-from harness.member import on_one_member
 from harness.programs import KEDGE, has_sanitizer
 from harness.tally import check, check_equal
+
+pytestmark = pytest.mark.exposed
 
 PATIENCE_S = 120
 LARGE_SHARE_BYTES = 96 << 20
@@ -37,24 +38,24 @@ def test_too_many_operations_are_refused_before_they_are_built(member):
     check(has_sanitizer(KEDGE) or peak < 90, f"{peak} MiB were resident")
 
 
-def test_errors_are_etcds(member):
+@pytest.mark.quick
+def test_errors_are_etcds(stubs):
     compares = costly.field(1, b"") * 20000
-    with Stubs(member) as stubs:
-        txn = stubs.channel.unary_unary(costly.TXN)
-        for request, compression, text in (
-            (compares, None, "too many operations in txn request"),
-            (compares, grpc.Compression.Gzip, "too many operations in txn request"),
-            (compares + b"\xff", None, "cannot parse invalid wire-format data"),
-            (costly.field(9, bytes(3 << 20)), grpc.Compression.Gzip, "after decompression larger than max 2097152"),
-        ):
-            error = txn.future(request, compression=compression, timeout=PATIENCE_S).exception()
-            check(error is not None and text in error.details(), f"expected {text!r}, got {error}")
+    txn = stubs.channel.unary_unary(costly.TXN)
+    for request, compression, text in (
+        (compares, None, "too many operations in txn request"),
+        (compares, grpc.Compression.Gzip, "too many operations in txn request"),
+        (compares + b"\xff", None, "cannot parse invalid wire-format data"),
+        (costly.field(9, bytes(3 << 20)), grpc.Compression.Gzip, "after decompression larger than max 2097152"),
+    ):
+        error = txn.future(request, compression=compression, timeout=PATIENCE_S).exception()
+        check(error is not None and text in error.details(), f"expected {text!r}, got {error}")
 
 
-def test_large_requests_are_served_by_every_route(member):
+@pytest.mark.quick
+def test_large_requests_are_served_by_every_route(member, stubs):
     value = bytes(range(256)) * 400
-    with Stubs(member) as stubs:
-        stubs.kv.Put(pb.PutRequest(key=b"zipped", value=value), compression=grpc.Compression.Gzip, timeout=PATIENCE_S)
+    stubs.kv.Put(pb.PutRequest(key=b"zipped", value=value), compression=grpc.Compression.Gzip, timeout=PATIENCE_S)
     check_equal("the value", base64.b64decode(post(member, "kv/range", {"key": b64("zipped")})["kvs"][0]["value"]), value)
     for name, sender, expected in (
         ("nested JSON", costly.by_post("kv/txn", costly.json_nested_txn(127, 40000)), "http 200"),
@@ -65,20 +66,16 @@ def test_large_requests_are_served_by_every_route(member):
         check_equal(name, outcomes(member, sender), {expected: 1})
 
 
-def test_stream_messages_keep_their_order_whatever_their_size(member):
-    sizes = [1, 100000, 1, 20000, 20000, 1]
-    for compression in (None, grpc.Compression.Gzip):
-        requests = queue.Queue()
-        for i, size in enumerate(sizes):
-            # A range that ends before it begins is refused, which tells the responses apart.
-            requests.put(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k" * size, range_end=b"a" if i % 3 == 1 else b"")))
-        with Stubs(member) as stubs:
-            responses = stubs.watch.Watch(iter(requests.get, None), compression=compression, timeout=PATIENCE_S)
-            try:
-                check_equal("refused", [next(responses).canceled for _ in sizes], [i % 3 == 1 for i in range(len(sizes))])
-            finally:
-                requests.put(None)
-                responses.cancel()
+@pytest.mark.parametrize("compression", [None, grpc.Compression.Gzip])
+@pytest.mark.quick
+def test_stream_messages_keep_their_order_whatever_their_size(stubs, stack, compression):
+    sizes, requests = [1, 100000, 1, 20000, 20000, 1], queue.Queue()
+    stack.callback(requests.put, None)
+    for i, size in enumerate(sizes):
+        # A range that ends before it begins is refused, which tells the responses apart.
+        requests.put(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k" * size, range_end=b"a" if i % 3 == 1 else b"")))
+    responses = stubs.watch.Watch(iter(requests.get, None), compression=compression, timeout=PATIENCE_S)
+    check_equal("refused", [next(responses).canceled for _ in sizes], [i % 3 == 1 for i in range(len(sizes))])
 
 
 def test_stalled_senders_lose_their_memory(member):
@@ -109,13 +106,7 @@ def hang_up(link):
 
 
 def test_an_error_quotes_only_the_start_of_a_long_token(member):
-    try:
+    with pytest.raises(urllib.error.HTTPError) as refusal:
         post(member, "kv/range", {"limit": "x" * 100000})
-    except urllib.error.HTTPError as error:
-        text = error.read()
-        check(b"invalid value for int64 field limit" in text and len(text) < 2000, text[:2000])
-    else:
-        check(False, "the request was accepted")
-
-
-on_one_member(tally.scenarios(globals()))
+    text = refusal.value.read()
+    check(b"invalid value for int64 field limit" in text and len(text) < 2000, text[:2000])

@@ -7,15 +7,16 @@ import types
 import urllib.request
 
 import grpc
+import pytest
 
-from harness import tally
 from harness.clients.gateway import b64
 from harness.clients.websocket import Websocket
-from harness.cluster import Stubs, pb
+from harness.cluster import pb
 from harness.grpc_proxy import Proxy
-from harness.member import on_one_member
 from harness.programs import KEDGE, has_sanitizer
 from harness.tally import check, check_equal
+
+pytestmark = pytest.mark.exposed
 
 PATIENCE_S = 120
 KEYS, VALUE = 5000, b"v" * 3000
@@ -70,37 +71,37 @@ def check_events(name, watch):
     check_equal(f"{name}: events, and those with prev_kv", (len(events), sum(events)), (KEYS + 1, KEYS))
 
 
-def test_stopped_watchers_share_a_large_delete(member):
-    with Stubs(member) as stubs, contextlib.ExitStack() as stack:
-        fill(stubs)
-        stopped = [watch(stack, member) for watch in (grpc_watch, http_watch) * 8]
-        live = grpc_watch(stack, member)
-        before_kb = member.anonymous_kb()
-        stubs.kv.DeleteRange(pb.DeleteRangeRequest(key=b"k", range_end=b"l"), timeout=PATIENCE_S)
-        stubs.put(b"k-after-delete")
-        check_events("live", live)
-        grown_mb = (member.anonymous_kb() - before_kb) // 1000
-        check(has_sanitizer(KEDGE) or grown_mb < 100, f"{len(stopped)} unread responses of 15 MB take {grown_mb} MB")
-        check_events("gRPC", stopped[0])
-        check_events("HTTP", stopped[1])
+def test_stopped_watchers_share_a_large_delete(member, stubs, stack):
+    fill(stubs)
+    stopped = [watch(stack, member) for watch in (grpc_watch, http_watch) * 8]
+    live = grpc_watch(stack, member)
+    before_kb = member.anonymous_kb()
+    stubs.kv.DeleteRange(pb.DeleteRangeRequest(key=b"k", range_end=b"l"), timeout=PATIENCE_S)
+    stubs.put(b"k-after-delete")
+    check_events("live", live)
+    grown_mb = (member.anonymous_kb() - before_kb) // 1000
+    check(has_sanitizer(KEDGE) or grown_mb < 100, f"{len(stopped)} unread responses of 15 MB take {grown_mb} MB")
+    check_events("gRPC", stopped[0])
+    check_events("HTTP", stopped[1])
 
 
-def test_every_kind_of_watch_gets_a_large_revocation(member):
-    with Stubs(member) as stubs, Proxy(KEDGE, f"--endpoints={member.endpoint}") as proxy, contextlib.ExitStack() as stack:
-        lease = stubs.lease.LeaseGrant(pb.LeaseGrantRequest(TTL=600), timeout=PATIENCE_S).ID
-        fill(stubs, lease)
-        watches = {
-            "fragments": grpc_watch(stack, member, extra=FRAGMENT),
-            "WebSocket": websocket_watch(stack, member),
-            "proxy": grpc_watch(stack, proxy),
-            "proxy, shared": grpc_watch(stack, proxy),
-            "proxy, fragments": grpc_watch(stack, proxy, extra=FRAGMENT),
-        }
-        revision = stubs.lease.LeaseRevoke(pb.LeaseRevokeRequest(ID=lease), timeout=PATIENCE_S).header.revision
-        stubs.put(b"k-after-revocation")
-        watches["resumed"] = grpc_watch(stack, member, revision)
-        for name, watch in watches.items():
-            check_events(name, watch)
+@pytest.mark.quick
+def test_every_kind_of_watch_gets_a_large_revocation(member, stubs, stack):
+    proxy = stack.enter_context(Proxy(KEDGE, f"--endpoints={member.endpoint}"))
+    lease = stubs.lease.LeaseGrant(pb.LeaseGrantRequest(TTL=600), timeout=PATIENCE_S).ID
+    fill(stubs, lease)
+    watches = {
+        "fragments": grpc_watch(stack, member, extra=FRAGMENT),
+        "WebSocket": websocket_watch(stack, member),
+        "proxy": grpc_watch(stack, proxy),
+        "proxy, shared": grpc_watch(stack, proxy),
+        "proxy, fragments": grpc_watch(stack, proxy, extra=FRAGMENT),
+    }
+    revision = stubs.lease.LeaseRevoke(pb.LeaseRevokeRequest(ID=lease), timeout=PATIENCE_S).header.revision
+    stubs.put(b"k-after-revocation")
+    watches["resumed"] = grpc_watch(stack, member, revision)
+    for name, watch in watches.items():
+        check_events(name, watch)
 
 
 def start_list(stack, member):
@@ -109,30 +110,26 @@ def start_list(stack, member):
     return types.SimpleNamespace(first=next(stream), rest=stream)
 
 
-def test_a_stopped_list_fails_only_if_it_delays_a_compaction(member):
-    with Stubs(member) as stubs, contextlib.ExitStack() as stack:
-        fill(stubs)
-        old = start_list(stack, member)
-        revision = stubs.kv.Put(pb.PutRequest(key=b"other"), timeout=PATIENCE_S).header.revision
-        new = start_list(stack, member)
-        next(old.rest)
-        stubs.kv.Compact(pb.CompactionRequest(revision=revision, physical=True), timeout=PATIENCE_S)
-        check_equal("values", sum(chunk.count(VALUE) for chunk in [new.first, *new.rest]), KEYS)
-        with contextlib.suppress(grpc.RpcError):
-            list(old.rest)
-        check_equal("the older list", old.rest.details(), "etcdserver: mvcc: required revision has been compacted")
+def test_a_stopped_list_fails_only_if_it_delays_a_compaction(member, stubs, stack):
+    fill(stubs)
+    old = start_list(stack, member)
+    revision = stubs.kv.Put(pb.PutRequest(key=b"other"), timeout=PATIENCE_S).header.revision
+    new = start_list(stack, member)
+    next(old.rest)
+    stubs.kv.Compact(pb.CompactionRequest(revision=revision, physical=True), timeout=PATIENCE_S)
+    check_equal("values", sum(chunk.count(VALUE) for chunk in [new.first, *new.rest]), KEYS)
+    with contextlib.suppress(grpc.RpcError):
+        list(old.rest)
+    check_equal("the older list", old.rest.details(), "etcdserver: mvcc: required revision has been compacted")
 
 
-def test_a_slow_list_does_not_hold_up_a_compaction(member):
-    with Stubs(member) as stubs, contextlib.ExitStack() as stack:
-        fill(stubs)
-        slow = start_list(stack, member)
-        compaction = stubs.kv.Compact.future(pb.CompactionRequest(revision=stubs.put(b"other"), physical=True), timeout=PATIENCE_S)
-        with contextlib.suppress(grpc.RpcError):
-            for _ in slow.rest:
-                with contextlib.suppress(grpc.FutureTimeoutError):
-                    compaction.result(timeout=2)
-        check_equal("the list", slow.rest.details(), "etcdserver: mvcc: required revision has been compacted")
-
-
-on_one_member(tally.scenarios(globals()))
+def test_a_slow_list_does_not_hold_up_a_compaction(member, stubs, stack):
+    fill(stubs)
+    slow = start_list(stack, member)
+    compaction = stubs.kv.Compact.future(pb.CompactionRequest(revision=stubs.put(b"other"), physical=True), timeout=PATIENCE_S)
+    with contextlib.suppress(grpc.RpcError):
+        for _ in slow.rest:
+            with contextlib.suppress(grpc.FutureTimeoutError):
+                compaction.result(timeout=2)
+    check_equal("the list", slow.rest.details(), "etcdserver: mvcc: required revision has been compacted")
+    compaction.result()

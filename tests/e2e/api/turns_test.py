@@ -9,13 +9,14 @@ import subprocess
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness.cluster import Stubs
 from harness.clients.gateway import b64, post
-from harness.member import Member
 from harness.programs import KEDGECTL, begin, has_sanitizer
-from harness.tally import end, expect, wait_for
+from harness.tally import expect, wait_for
+
+pytestmark = pytest.mark.timed
 
 RISE_KB = 16 << 10
 SANITIZED, STRICT = has_sanitizer(), os.environ.get("KEDGE_TEST_ALL")
@@ -24,7 +25,7 @@ LIMIT_US = 500000 if SANITIZED else 10000 if STRICT else 200000
 ROWS, LEASES, SNAPSHOT_MB = (10000, 3000, 12) if SANITIZED else (100000, 30000 if STRICT else 10000, 120)
 
 
-def check_turns(what, least):
+def check_turns(member, what, least):
     """least: below the iterations that the slices need, and above those without slices. None if the count shows nothing, because
     another thread does the work or sending the response needs as many."""
     turns = member.turns()
@@ -33,7 +34,7 @@ def check_turns(what, least):
     expect(f"{what}, its longest iteration", turns["longest-us"] <= LIMIT_US, f"{turns['longest-us']} us")
 
 
-def is_idle():
+def is_idle(member):
     """While slices are left, the loop's thread is runnable, however busy the machine is."""
     for _ in range(5):
         time.sleep(0.02)
@@ -43,19 +44,19 @@ def is_idle():
     return True
 
 
-def try_(what, least_turns, call, request, status="OK"):
+def try_(member, what, least_turns, call, request, status="OK"):
     member.turns()
     try:
         answer, got = call(request, timeout=120), "OK"
     except grpc.RpcError as error:
         answer, got = None, error.code().name
-    wait_for("an idle loop", is_idle)  # a deletion and the freeing of memory go on after the response
+    wait_for("an idle loop", lambda: is_idle(member))  # a deletion and the freeing of memory go on after the response
     expect(f"{what}, its status", got == status, got)
-    check_turns(what, least_turns)
+    check_turns(member, what, least_turns)
     return answer
 
 
-def save(highest_kb):
+def save(member, highest_kb):
     """A snapshot that is thrown away; the highest anonymous memory meanwhile."""
     saving = begin(KEDGECTL, f"--endpoints={member.endpoint}", "snapshot", "save", "-", stdout=subprocess.DEVNULL)
     while saving.poll() is None:
@@ -91,7 +92,7 @@ def nested_json(widths=(43, 42, 40), prefix=b"j"):
     return [{"requestTxn": {"success": nested_json(widths[1:], key)}} for key in keys]
 
 
-def fill(prefix, lease=0):
+def fill(kv, prefix, lease=0):
     for at in range(0, ROWS, 128):
         txn = operations("request_put", (prefix + b"%07d" % i for i in range(at, min(at + 128, ROWS))))
         for operation in txn.success if lease else ():
@@ -99,7 +100,7 @@ def fill(prefix, lease=0):
         kv.Txn(txn, timeout=60)
 
 
-def grant_leases():
+def grant_leases(member):
     """Through the gateway, which costs Python less than gRPC's futures."""
     links = [http.client.HTTPConnection(member.endpoint, timeout=60) for _ in range(100)]
     for first in range(1, LEASES + 1, len(links)):
@@ -111,54 +112,53 @@ def grant_leases():
         link.close()
 
 
-with Member() as member, Stubs(member.start()) as stubs:
+def test_the_largest_requests(member, stubs):
     kv, leases, puts = stubs.kv, stubs.lease, nested("request_put")
-    answer = try_("72,240 nested puts", 700, kv.Txn, puts)
+    answer = try_(member, "72,240 nested puts", 700, kv.Txn, puts)
     expect("all of them", answer and len(answer.responses) == 43 and
            sum(len(b.response_txn.responses) for a in answer.responses for b in a.response_txn.responses) == 72240)
     count = kv.Range(pb.RangeRequest(key=b"k", range_end=b"l", count_only=True), timeout=60).count
     expect("are there", count == 72240, str(count))
-    try_("the same again", 700, kv.Txn, puts)
-    answer = try_("72,240 nested gets", 550, kv.Txn, nested("request_range"))
+    try_(member, "the same again", 700, kv.Txn, puts)
+    answer = try_(member, "72,240 nested gets", 550, kv.Txn, nested("request_range"))
     expect("of keys that are there", answer and answer.responses[42].response_txn.responses[41].response_txn
            .responses[39].response_range.kvs[0].version == 2)
-    try_("72,240 nested deletes", 500, kv.Txn, nested("request_delete_range"))
-    try_("72,240 puts of one key", None, kv.Txn, nested("request_put", b"same"), "INVALID_ARGUMENT")
-    try_("100,000 puts side by side", None, kv.Txn, operations("request_put", (b"%d" % i for i in range(100000))), "INVALID_ARGUMENT")
-    try_("500,000 empty operations", None, kv.Txn, pb.TxnRequest.FromString(b"\x12\x00" * 500000), "INVALID_ARGUMENT")
+    try_(member, "72,240 nested deletes", 500, kv.Txn, nested("request_delete_range"))
+    try_(member, "72,240 puts of one key", None, kv.Txn, nested("request_put", b"same"), "INVALID_ARGUMENT")
+    try_(member, "100,000 puts side by side", None, kv.Txn, operations("request_put", (b"%d" % i for i in range(100000))), "INVALID_ARGUMENT")
+    try_(member, "500,000 empty operations", None, kv.Txn, pb.TxnRequest.FromString(b"\x12\x00" * 500000), "INVALID_ARGUMENT")
 
     member.turns()
     expect("nested puts through the gateway", len(post(member, "kv/txn", {"success": nested_json()}, 120)["responses"]) == 43)
-    check_turns("through the gateway", 600)
+    check_turns(member, "through the gateway", 600)
 
-    fill(b"d")
+    fill(kv, b"d")
     # These three have small responses, so the iterations are those of the work itself.
-    try_("a filter on many rows", ROWS // 4000, kv.Range, pb.RangeRequest(key=b"d", range_end=b"e", min_mod_revision=1 << 40))
-    try_("gets that filter them", ROWS // 1000, kv.Txn, pb.TxnRequest(success=[
+    try_(member, "a filter on many rows", ROWS // 4000, kv.Range, pb.RangeRequest(key=b"d", range_end=b"e", min_mod_revision=1 << 40))
+    try_(member, "gets that filter them", ROWS // 1000, kv.Txn, pb.TxnRequest(success=[
         pb.RequestOp(request_range=pb.RangeRequest(key=b"d", range_end=b"e", min_mod_revision=1 << 40))] * 2))
-    try_("a deletion of 72,240 keys", 50, kv.DeleteRange, pb.DeleteRangeRequest(key=b"j", range_end=b"k"))
-    try_("a list of many small rows", None, kv.Range, pb.RangeRequest(key=b"d", range_end=b"e"))
-    answer = try_("their deletion, with what they were", None, kv.DeleteRange, pb.DeleteRangeRequest(key=b"d", range_end=b"e", prev_kv=True))
+    try_(member, "a deletion of 72,240 keys", 50, kv.DeleteRange, pb.DeleteRangeRequest(key=b"j", range_end=b"k"))
+    try_(member, "a list of many small rows", None, kv.Range, pb.RangeRequest(key=b"d", range_end=b"e"))
+    answer = try_(member, "their deletion, with what they were", None, kv.DeleteRange, pb.DeleteRangeRequest(key=b"d", range_end=b"e", prev_kv=True))
     expect("is complete", answer and len(answer.prev_kvs) == ROWS)
 
-    grant_leases()
-    answer = try_("a list of many leases", LEASES // 300, leases.LeaseLeases, pb.LeaseLeasesRequest())
+    grant_leases(member)
+    answer = try_(member, "a list of many leases", LEASES // 300, leases.LeaseLeases, pb.LeaseLeasesRequest())
     expect("is complete", answer and sorted(lease.ID for lease in answer.leases) == list(range(1, LEASES + 1)))
-    fill(b"l", lease=7)
-    answer = try_("a lease's many keys", ROWS // 250, leases.LeaseTimeToLive, pb.LeaseTimeToLiveRequest(ID=7, keys=True))
+    fill(kv, b"l", lease=7)
+    answer = try_(member, "a lease's many keys", ROWS // 250, leases.LeaseTimeToLive, pb.LeaseTimeToLiveRequest(ID=7, keys=True))
     expect("are complete and in order", answer and list(answer.keys) == [b"l%07d" % i for i in range(ROWS)])
-    try_("its revocation", ROWS // 250, leases.LeaseRevoke, pb.LeaseRevokeRequest(ID=7))
+    try_(member, "its revocation", ROWS // 250, leases.LeaseRevoke, pb.LeaseRevokeRequest(ID=7))
 
     value = os.urandom(100000)
     for at in range(SNAPSHOT_MB):
         kv.Txn(pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"s%d/%d" % (at, i), value=value))
                                       for i in range(10)]), timeout=60)
-    save(0)  # what was written last is in the backend then
+    save(member, 0)  # what was written last is in the backend then
     member.turns()
     before = highest = member.anonymous_kb()
     for _ in range(3):
-        highest = save(highest)
+        highest = save(member, highest)
     expect("snapshots of 120 MB, the memory they take", highest - before < RISE_KB or SANITIZED, f"{highest - before} KB")
-    check_turns("the snapshots", None)
+    check_turns(member, "the snapshots", None)
     expect("the end", member.stop() in (0, -15))
-end()

@@ -2,9 +2,9 @@
 
 import queue
 
-from harness import tally
-from harness.cluster import Cluster, Stubs, pb
-from harness.member import Member
+import pytest
+
+from harness.cluster import Stubs, pb
 from harness.tally import check, check_equal
 
 PROGRESS_REQUEST = pb.WatchRequest.FromString(bytes([3 << 3 | 2, 0]))  # the stubs predate this field
@@ -46,20 +46,15 @@ def conflict(stubs):
     check(not stubs.kv.Txn(pb.TxnRequest(compare=[compare], success=[put]), timeout=60).succeeded, "the transaction fails")
 
 
-def test_a_read_on_any_member_is_followed_by_a_notification():
-    with Cluster().start() as cluster:
-        leader, (first, second) = cluster.leader(), cluster.followers()
-        for watched, other, read in (leader, leader, get), (leader, first, get), (first, second, get), (leader, first, conflict):
-            found = unrequested_notifications(1000, watched, other, read)
-            check(found, f"a notification on {watched.name} after a {read.__name__} on {other.name}")
-            check_equal("watch and events", (found[0].watch_id, len(found[0].events)), (0, 0))
+@pytest.mark.quick
+def test_a_read_on_any_member_is_followed_by_a_notification(cluster):
+    leader, (first, second) = cluster.leader(), cluster.followers()
+    for watched, other, read in (leader, leader, get), (leader, first, get), (first, second, get), (leader, first, conflict):
+        found = unrequested_notifications(1000, watched, other, read)
+        check(found, f"a notification on {watched.name} after a {read.__name__} on {other.name}")
+        check_equal("watch and events", (found[0].watch_id, len(found[0].events)), (0, 0))
 
 
-def test_etcd_mode_only_answers_requests():
-    with Member("--watch-progress=etcd").start() as member:
-        check_equal("notifications", unrequested_notifications(20, member, member, get), [])
-
-
-tally.scenario(test_a_read_on_any_member_is_followed_by_a_notification)
-tally.scenario(test_etcd_mode_only_answers_requests)
-tally.end()
+@pytest.mark.flags("--watch-progress=etcd")
+def test_etcd_mode_only_answers_requests(member):
+    check_equal("notifications", unrequested_notifications(20, member, member, get), [])

@@ -1,7 +1,5 @@
 """For random sequences of requests, the keys that changed in the store are exactly those in the audit log, in `history`
-and in the write counts of `top`, with the right author, and no quota is exceeded. A watch on all keys is the truth.
-
-SEED=n repeats one sequence, and MEMBERS=n sets the size of its cluster. KEDGE_TEST_ALL=1 runs many sequences."""
+and in the write counts of `top`, with the right author, and no quota is exceeded. A watch on all keys is the truth."""
 
 import base64
 import collections
@@ -11,14 +9,14 @@ import os
 import random
 import shutil
 import signal
-import urllib.request
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
-from harness import tally
-from harness.clients.protobuf_wire import field
+from harness.clients.metrics_page import metric
+from harness.clients.protobuf_wire import decode, field
 from harness.cluster import Cluster, Stubs
 from harness.programs import said
 from harness.tally import check, check_equal, wait_for
@@ -35,19 +33,6 @@ REFUSALS = ("quota of /q/", "permission denied", "duplicate key", "lease not fou
 def encode(**fields):
     """A protobuf message of fields f1, f2, ...: the Python client has no stubs for locks, elections and usage."""
     return b"".join(field(int(name[1:]), value) for name, value in fields.items())
-
-
-def decode(data):
-    """The values of each field number."""
-    fields, stream = collections.defaultdict(list), iter(data)
-
-    def varint(byte):
-        return byte if byte < 128 else byte & 127 | varint(next(stream)) << 7
-
-    for byte in stream:
-        tag, value = varint(byte), varint(next(stream))
-        fields[tag >> 3].append(bytes(next(stream) for _ in range(value)) if tag & 7 == 2 else value)
-    return fields
 
 
 class User(Stubs):
@@ -98,12 +83,11 @@ def audited(cluster):
     return records
 
 
-@contextlib.contextmanager
 def audited_cluster(size, *flags):
-    with Cluster(size, *flags) as cluster:
-        for member in cluster.members:
-            member.flags.append(f"--audit-log={audit_path(member)}")
-        yield cluster.start()
+    cluster = Cluster(size, *flags)
+    for member in cluster.members:
+        member.flags.append(f"--audit-log={audit_path(member)}")
+    return cluster.start()
 
 
 class Sequence:
@@ -335,15 +319,18 @@ def check_audit(sequence, changes, cluster, strict):
                                                          if revision in records and records[revision][2] > size], [])
 
 
-def run_sequence(seed, members, rounds):
-    strict = seed % 2 == 1
+@pytest.mark.parametrize("seed", [pytest.param(1, marks=pytest.mark.quick), 2,
+                                  *(pytest.param(n, marks=pytest.mark.slow("more of the same")) for n in range(3, 25))])
+def test_sequence(seed):
+    strict, members = seed % 2 == 1, 3 if seed % 3 == 0 else 1
     flags = ["--bcrypt-cost=4", *["--audit-strict"] * strict, *["--election-timeout=500", "--heartbeat-interval=50"] * (members == 1)]
     with audited_cluster(members, *flags) as cluster, contextlib.closing(Sequence(seed, cluster)) as sequence:
-        sequence.run(rounds)
+        sequence.run(8)
         changes = sequence.changes()
-        print(f"seed {seed}: {len(changes)} revisions, {sum(map(len, changes.values()))} changes", flush=True)
-        for test, *more in ([check_quotas], [check_top], [check_history], [check_audit, cluster, strict]):
-            tally.scenario(test, sequence, changes, *more, name=f"SEED={seed} MEMBERS={members} {test.__name__}")
+        check_quotas(sequence, changes)
+        check_top(sequence, changes)
+        check_history(sequence, changes)
+        check_audit(sequence, changes, cluster, strict)
 
 
 def test_writes_that_are_applied_after_their_callers_left():
@@ -362,7 +349,8 @@ def test_writes_that_are_applied_after_their_callers_left():
                 calls = [client.kv.Put.future(pb.PutRequest(key=b"/late/%x" % lease)),
                          client.channel.unary_unary("/v3lockpb.Lock/Lock").future(encode(f1=b"/late/lock%x" % lease, f2=lease))]
                 client.kv.Range(pb.RangeRequest(key=b"/", serializable=True), timeout=TIMEOUT)  # arrives after both
-                wait_for("both are proposed", lambda: pending_proposals(leader) >= 2 or all(call.done() for call in calls))
+                wait_for("both are proposed",
+                         lambda: metric(leader, "etcd_server_proposals_pending") >= 2 or all(call.done() for call in calls))
                 for call in calls:
                     call.cancel()
                 wait_for("both calls have ended", lambda: sum("code" in line for line, _ in audit_lines(leader)) >= failed + 2)
@@ -391,7 +379,7 @@ def test_a_strict_log_that_is_not_writable_loses_no_lock():
     os.mkdir(home)
     os.symlink(os.path.join(home, "log"), audit_path(member))
     member.flags.append(f"--audit-log={audit_path(member)}")
-    with contextlib.closing(cluster), Stubs(member.start()) as client:
+    with Stubs(member.start()) as client:
         def keys():
             return client.kv.Range(pb.RangeRequest(key=b"l/", range_end=b"l0"), timeout=TIMEOUT)
 
@@ -407,21 +395,3 @@ def test_a_strict_log_that_is_not_writable_loses_no_lock():
         os.mkdir(home)
         wait_for("the record of the removal", lambda: os.path.exists(audit_path(member)) and revision in audited(cluster))
         check_equal("its keys", audited(cluster)[revision][1], [f"l/{leases[1]:x}"])
-
-
-def pending_proposals(member):
-    with urllib.request.urlopen(f"http://{member.endpoint}/metrics", timeout=TIMEOUT) as page:
-        return next(float(line.split()[1]) for line in page if line.startswith(b"etcd_server_proposals_pending "))
-
-
-if "SEED" in os.environ:
-    runs = [(int(os.environ["SEED"]), int(os.environ.get("MEMBERS", "1")))]
-elif os.environ.get("KEDGE_TEST_ALL"):
-    runs = [(seed, 3 if seed % 3 == 0 else 1) for seed in random.sample(range(1 << 30), 24)]
-else:
-    runs = [(1, 1), (2, 1)]
-for each_seed, size in runs:
-    tally.scenario(run_sequence, each_seed, size, 8, name=f"SEED={each_seed} MEMBERS={size}")
-tally.scenario(test_writes_that_are_applied_after_their_callers_left)
-tally.scenario(test_a_strict_log_that_is_not_writable_loses_no_lock)
-tally.end()

@@ -1,6 +1,6 @@
 """The requests that cost a member's parsers the most, and a cheap way to send many of them at once to a loopback port.
 
-As a program: costly_requests.py PORT COUNT SECONDS SHAPE. It prints how many requests had each outcome, as JSON."""
+In tests/, `python3 -m harness.clients.costly_requests PORT COUNT SECONDS SHAPE` prints the count of each outcome, as JSON."""
 
 import collections
 import gzip
