@@ -40,6 +40,7 @@ def test_a_backup_directory_that_is_gone(directory):
     wait_for_finding(member, "backup-destination-unavailable")
 
 
+@pytest.mark.quick
 def test_peers_that_refuse_each_other(directory):
     cluster = Cluster(3, scheme="https")
     for member in cluster.members[:2]:

@@ -85,6 +85,7 @@ def test_the_gateways_requests_count_too(member):
     check_equal("request", log.wait_for(SLOW)[0]["request"], 'put:<key:"a" value_size:1 >')
 
 
+@pytest.mark.quick
 def test_the_limits_are_flags(member):
     put_while_it_hangs(member, 0, 3)
     member.stop()

@@ -97,6 +97,7 @@ def test_opentelemetrys_own_variables():
     check("secret" not in log, "a header reached the log")
 
 
+@pytest.mark.quick
 def test_a_change_is_told_by_its_stages():
     spans = traced(None, 0, context())
     put = next(span for span in spans if span.name == "put")
