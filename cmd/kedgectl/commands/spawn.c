@@ -62,7 +62,9 @@ const char *spawn_error(struct arena *arena, const char *name, int error)
     if (strchr(name, '/') != NULL) {
         return arena_printf(arena, "fork/exec %s: %s", name, text);
     }
-    return arena_printf(arena, "exec: \"%s\": %s", name, error == ENOENT ? "executable file not found in $PATH" : text);
+    /* One inaccessible directory in PATH is enough for execvp to fail with EACCES. etcdctl skips it. */
+    bool not_found = error == ENOENT || error == EACCES;
+    return arena_printf(arena, "exec: \"%s\": %s", name, not_found ? "executable file not found in $PATH" : text);
 }
 
 const char *spawn_exit_text(struct arena *arena, int status)

@@ -120,9 +120,11 @@ def test_output_that_nobody_reads_any_more_ends_it(member, program):
 
 @pytest.mark.quick
 def test_what_is_wrong_with_a_watch_s_command_is_told(member, program):
+    os.environ["PATH"] = f"/bin:{member.folder}"  # its file "log" is not executable
     cases = [
         (["sh", "-c", "exit 127"], "exit status 127"), (["sh", "-c", "read line || exit 5"], "exit status 5"),
         (["nosuchcommand"], 'exec: "nosuchcommand": executable file not found in $PATH'),
+        (["log"], 'exec: "log": executable file not found in $PATH'),
         (["/etc/passwd"], "fork/exec /etc/passwd: permission denied"), (["sh", "-c", "kill -9 $$"], "signal: killed"),
     ]  # fmt: skip
     check_output(ctl(member, "put", "f/k", "x"), "OK\n")
