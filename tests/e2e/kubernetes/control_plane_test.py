@@ -1,14 +1,12 @@
-# Only in make prove: it needs Kubernetes, which takes ten minutes to build.
 """Kubernetes' own control plane in front of three members: a deployment grows and shrinks while members are killed, watches and
 paged lists, old versions, custom resources, a backup that is restored, and etcd replaced below a control plane that goes on."""
 
 import os
 import shutil
-import sys
-import tempfile
 import threading
 import urllib.parse
 
+import pytest
 from harness import certificates, control_plane
 from harness import programs, tally
 from harness.cluster import Cluster, Stubs
@@ -22,8 +20,8 @@ DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 THINGS = "/apis/example.com/v1/namespaces/default/things"
 NODES = 4
 
-if not control_plane.is_built():
-    tally.skip_all("no kube-apiserver: tests/interop/build.sh kubernetes")
+pytestmark = [pytest.mark.own_suite("it needs Kubernetes, which takes ten minutes to build"), pytest.mark.timeout(1200),
+              pytest.mark.skipif(not control_plane.is_built(), reason="no Kubernetes: tests/interop/build.sh kubernetes")]
 
 # --- what is in the store ---
 
@@ -67,14 +65,14 @@ def scale(plane, replicas):
 # --- scenarios, each going on where the one before ended ---
 
 
-def test_a_deployment_is_scheduled(cluster, plane):
+def a_deployment_is_scheduled(cluster, plane):
     make_nodes(plane)
     make_deployment(plane, 20)
     wait_for_pods(plane, 20)
     check_equal("nodes that got some", len({p["spec"]["nodeName"] for p in pods(plane)}), NODES)
 
 
-def test_members_are_killed_while_it_grows_and_shrinks(cluster, plane):
+def members_are_killed_while_it_grows_and_shrinks(cluster, plane):
     watch = Watch(plane, PODS, plane.get(PODS))
     for replicas, victim in ((60, "leader"), (100, "follower"), (30, "leader")):
         scale(plane, replicas)
@@ -88,7 +86,7 @@ def test_members_are_killed_while_it_grows_and_shrinks(cluster, plane):
     check(len(watch.events) > 200, f"only {len(watch.events)} events")
 
 
-def test_no_write_that_was_confirmed_is_lost(cluster, plane):
+def no_write_that_was_confirmed_is_lost(cluster, plane):
     """Many writers of one object with optimistic locking, as controllers do; the leader dies meanwhile."""
     plane.post(MAPS, {"metadata": {"name": "counter"}, "data": {"n": "0"}})
     confirmed = []
@@ -121,7 +119,7 @@ def test_no_write_that_was_confirmed_is_lost(cluster, plane):
     check(last >= max(confirmed)[0], f"the counter is at {last}, but {max(confirmed)[0]} was confirmed")
 
 
-def test_pages_and_old_versions(cluster, plane):
+def pages_and_old_versions(cluster, plane):
     for i in range(120):
         plane.post(MAPS, {"metadata": {"name": f"map-{i:03}"}, "data": {"v": "x" * 500}})
     whole = plane.get(f"{MAPS}?resourceVersion=")
@@ -140,7 +138,7 @@ def test_pages_and_old_versions(cluster, plane):
     check_equal("as it was", versions(old["items"]), versions(whole["items"]))
 
 
-def test_custom_resources(cluster, plane):
+def custom_resources(cluster, plane):
     plane.post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
         "metadata": {"name": "things.example.com"}, "spec": {
             "group": "example.com", "scope": "Namespaced", "names": {"plural": "things", "kind": "Thing"},
@@ -164,7 +162,7 @@ def test_custom_resources(cluster, plane):
     check_equal("left", watch.objects, {})
 
 
-def test_what_was_compacted_is_gone(cluster, plane):
+def what_was_compacted_is_gone(cluster, plane):
     """kube-apiserver compacts every ten seconds here."""
     before = plane.get(MAPS)["metadata"]["resourceVersion"]
 
@@ -181,7 +179,7 @@ def test_what_was_compacted_is_gone(cluster, plane):
     check_equal("the status of an old version", wait_for("a compaction", gone, 60), 410)
 
 
-def test_a_backup_becomes_a_new_cluster(cluster, plane):
+def a_backup_becomes_a_new_cluster(cluster, plane):
     plane.stop()
     held = dump(cluster)
     file = os.path.join(plane.folder, "backup.db")
@@ -212,35 +210,39 @@ def dump(cluster):
     return [pair.SerializeToString() for pair in answer.kvs]
 
 
+@pytest.fixture(params=["plain", "tls"])
+def secured(request, folder):
+    return certificates.kubeadm(folder) if request.param == "tls" else None
+
+
+def test_a_control_plane_on_kedge(secured):
+    cluster = make_cluster(secured).start()
+    plane = ControlPlane(cluster, "--etcd-compaction-interval=10s").start()
+    tally.run_steps([a_deployment_is_scheduled, members_are_killed_while_it_grows_and_shrinks, no_write_that_was_confirmed_is_lost,
+                     pages_and_old_versions, custom_resources, what_was_compacted_is_gone, a_backup_becomes_a_new_cluster], cluster,
+                     plane)
+
+
+@pytest.mark.etcd
 def test_etcd_is_replaced_below_a_control_plane_that_goes_on(secured):
-    if not programs.is_there(programs.ETCD):
-        raise tally.Skipped("no official etcd")
-    cluster = make_cluster(secured, programs.ETCD)
-    plane = ControlPlane(cluster)
-    try:
-        cluster.start()
-        plane.start()
-        make_nodes(plane)
-        make_deployment(plane, 25)
-        wait_for_pods(plane, 25)
-        before = versions(pods(plane))
-        watch = Watch(plane, PODS, plane.get(PODS))
-        # Not stopped one after the other: etcd takes its time, and controllers that can't renew their leases for ten seconds end.
-        for member in cluster.members:
-            member.kill()
-            member.program = programs.KEDGE
-        cluster.start()
-        check_equal("the pods", versions(pods(plane)), before)
-        scale(plane, 50)
-        wait_for_pods(plane, 50)
-        wait_for("the watch sees all", lambda: watch.wrong or versions(watch.objects.values()) == versions(pods(plane)), 30)
-        watch.stop()
-        check_equal("what was wrong with the watch", watch.wrong, [])
-    except Exception as error:
-        raise AssertionError(plane.last_words() + cluster.last_words()) from error
-    finally:
-        plane.close()
-        cluster.close()
+    cluster = make_cluster(secured, programs.ETCD).start()
+    plane = ControlPlane(cluster).start()
+    make_nodes(plane)
+    make_deployment(plane, 25)
+    wait_for_pods(plane, 25)
+    before = versions(pods(plane))
+    watch = Watch(plane, PODS, plane.get(PODS))
+    # Not stopped one after the other: etcd takes its time, and controllers that can't renew their leases for ten seconds end.
+    for member in cluster.members:
+        member.kill()
+        member.program = programs.KEDGE
+    cluster.start()
+    check_equal("the pods", versions(pods(plane)), before)
+    scale(plane, 50)
+    wait_for_pods(plane, 50)
+    wait_for("the watch sees all", lambda: watch.wrong or versions(watch.objects.values()) == versions(pods(plane)), 30)
+    watch.stop()
+    check_equal("what was wrong with the watch", watch.wrong, [])
 
 
 def make_cluster(secured, program=None):
@@ -249,30 +251,3 @@ def make_cluster(secured, program=None):
         return Cluster(3, program=program)
     return Cluster(3, *certificates.server_flags(secured, peer="peer"), program=program, scheme="https",
                    identity=certificates.client_flags(secured, "apiserver-etcd-client"))
-
-
-def run(secured):
-    cluster = make_cluster(secured)
-    plane = ControlPlane(cluster, "--etcd-compaction-interval=10s")
-    try:
-        cluster.start()
-        plane.start()
-        own = [t for t in tally.scenarios(globals()) if t is not test_etcd_is_replaced_below_a_control_plane_that_goes_on]
-        tally.in_turn(own, cluster, plane, state=lambda: plane.last_words() + cluster.last_words())
-    finally:
-        plane.close()
-        cluster.close()
-    tally.scenario(test_etcd_is_replaced_below_a_control_plane_that_goes_on, secured)
-
-
-def main():
-    if os.environ.get("CONTROL_PLANE_TLS"):
-        with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-            run(certificates.kubeadm(folder))
-    else:
-        run(None)
-    tally.end()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

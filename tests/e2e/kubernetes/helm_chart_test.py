@@ -1,4 +1,3 @@
-# Only in make prove: it needs Helm and runs no kedge program, so CI runs it once, as a suite of its own.
 """The Helm chart without a cluster: helm lint, the values that it refuses, and what its main variants render."""
 
 import base64
@@ -9,12 +8,16 @@ import re
 import shutil
 import tempfile
 
+import pytest
 import yaml
 
-from harness import programs, tally
+from harness import programs
 from harness.programs import ROOT
 from harness.subjects.chart import CHART, HELM
 from harness.tally import check, check_equal
+
+pytestmark = [pytest.mark.own_suite("it needs Helm and runs no kedge program, so CI runs it once, as a suite of its own"),
+              pytest.mark.skipif(not HELM, reason="no helm: ./bootstrap helm")]
 
 EXISTING = "tls.source=existing,tls.existing.memberSecret=m,tls.existing.adminSecret=a,tls.existing.memberCommonName=peer"
 MONITORING = "monitoring.serviceMonitor.enabled=true,monitoring.alerts.enabled=true,monitoring.dashboard.enabled=true"
@@ -41,7 +44,6 @@ REFUSED = {
     "commonLabels.app\\.kubernetes\\.io/name=other": "name",
     "monitoring.alerts.enabled=true": "needs monitoring.serviceMonitor",
 }
-
 
 
 class StrictLoader(yaml.SafeLoader):
@@ -93,10 +95,10 @@ def test_lint():
     check(result.status == 0, result)
 
 
-def test_bad_values_are_refused():
-    for values, cause in REFUSED.items():
-        result = template(values)
-        check(result.status != 0 and cause in result.errors.partition("Error")[2], f"{values}: {result.errors}")
+@pytest.mark.parametrize("values, cause", REFUSED.items(), ids=REFUSED)
+def test_bad_values_are_refused(values, cause):
+    result = template(values)
+    check(result.status != 0 and cause in result.errors.partition("Error")[2], f"{values}: {result.errors}")
 
 
 def test_only_an_install_may_bootstrap():
@@ -146,12 +148,12 @@ def test_members_keep_starting_after_a_restore_by_an_earlier_chart():
     recorded = maps["kedge-finished"]
 
     def starts(*records, restored_as=""):
-        with tempfile.TemporaryDirectory() as volume:
-            os.makedirs(f"{volume}/data/member")
-            with open(f"{volume}/data/restored-as", "w") as f:
-                f.write(restored_as)
-            env = maps["kedge"] | maps["kedge-bootstrap"] | {"VOLUME": volume, "POD_NAME": "kedge-1", "RESTORE_ID": "first"}
-            return [programs.run(*command, env=programs.environment(**env | record)).status == 0 for record in records]
+        volume = tempfile.mkdtemp()
+        os.makedirs(f"{volume}/data/member")
+        with open(f"{volume}/data/restored-as", "w") as f:
+            f.write(restored_as)
+        env = maps["kedge"] | maps["kedge-bootstrap"] | {"VOLUME": volume, "POD_NAME": "kedge-1", "RESTORE_ID": "first"}
+        return [programs.run(*command, env=programs.environment(**env | record)).status == 0 for record in records]
 
     check_equal("a member that joined later", starts({"FINISHED": recorded["FINISHED"]}, recorded), [True, True])
     check_equal("after a timeout", starts({"FINISHED": "older"}, recorded, restored_as=recorded["FINISHED_TOKEN"]), [True, True])
@@ -249,16 +251,9 @@ def test_monitoring_comes_from_the_shipped_files():
         check(not re.search(rf'\b(up|etcd_\w+|kedge_\w+)\b(?!{{job="{job}")', rule["expr"]), f"not limited to {job}: {rule}")
         check("localhost" not in rule["annotations"].get("runbook_url", ""), rule)
     if not shutil.which("promtool"):
-        raise tally.Skipped("no promtool")
+        pytest.skip("no promtool")
     with tempfile.NamedTemporaryFile("w") as f:
         yaml.safe_dump(spec, f)
         f.flush()
         result = programs.run("promtool", "check", "rules", f.name)
     check(result.status == 0, result)
-
-
-if not HELM:
-    tally.skip_all("no helm: ./bootstrap helm")
-for test in tally.scenarios(globals()):
-    tally.scenario(test)
-tally.end()

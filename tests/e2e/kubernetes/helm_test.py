@@ -1,4 +1,3 @@
-# Only in make prove: it needs Helm and Kubernetes, and takes minutes.
 """The Helm chart's restores, rollbacks and reinstall, with a real API server and controllers. kubelet.py runs the pods.
 
 tests/packaging/node/helm_test.py runs the rest of docs/guides/helm.md on a real kubelet.
@@ -11,34 +10,27 @@ import shutil
 import subprocess
 import tempfile
 
-from harness import programs, tally
+import pytest
+
+from harness import control_plane, programs, tally
 from harness.cluster import Cluster
-from harness.control_plane import APISERVER, CONTROLLERS, KUBECTL, ControlPlane
+from harness.control_plane import CONTROLLERS, KUBECTL, ControlPlane
 from harness.fakes import buckets, dns, kubelet
 from harness.programs import ROOT
 from harness.subjects.chart import CHART, HELM
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = [pytest.mark.own_suite("it needs Helm and Kubernetes, and takes minutes"), pytest.mark.timeout(3600),
+              pytest.mark.root, pytest.mark.isolated, pytest.mark.skipif(not HELM, reason="no helm: ./bootstrap helm"),
+              pytest.mark.skipif(not control_plane.is_built(), reason="no Kubernetes: tests/interop/build.sh kubernetes")]
 
 CONTROLLERS_USED = "statefulset,job,serviceaccount,garbagecollector,pvc-protection,disruption"
 KUBECTL_SCRIPT = """#!/bin/sh
 [ "$1" = exec ] || exec {kubectl} "$@"
 pod=$2
 shift 3
-exec /usr/bin/python3 {root}/tests/harness/fakes/kubelet.py {folder} "$pod" "$@"
+PYTHONPATH={root}/tests exec /usr/bin/python3 -m harness.fakes.kubelet {folder} "$pod" "$@"
 """
-
-
-class Pod(kubelet.Pod):
-    """Adds the variables from single ConfigMap keys, which the Job kedge-check has."""
-
-    def start(self, container):
-        env = []
-        for entry in container.get("env", []):
-            if not (source := entry.get("valueFrom", {}).get("configMapKeyRef")):
-                env.append(entry)
-            elif source["key"] in (data := self.data("configmaps", source["name"], source.get("optional"))):
-                env.append({"name": entry["name"], "value": data[source["key"]]})
-        super().start(container | {"env": env})
 
 
 class Site:
@@ -132,21 +124,13 @@ class Site:
         self.stop_members()
         self.kubelet.held = set()
 
-    def close(self):
-        if self.kubelet:
-            self.kubelet.close()
-        self.plane.close()
-        self.store.close()
-        self.bucket.close()
-        shutil.rmtree(self.folder, ignore_errors=True)
 
-
-def test_install(s):
+def install(s):
     check("https://kedge.default.svc:2379" in s.page("helm-install"), "the notes lack the endpoint")
     s.check_data(3, greeting="hello")
 
 
-def test_restore(s):
+def restore(s):
     s.page("helm-backup")
     s.ctl(0, "put after backup")
     s.page("helm-restore")
@@ -156,7 +140,7 @@ def test_restore(s):
     check("choose a new restore.id" in s.upgrade("restore.backup=other", good=False), "a changed restore was ignored")
 
 
-def test_a_failed_restore_changes_nothing(s):
+def a_failed_restore_changes_nothing(s):
     s.ctl(0, "put after restore")
     s.stop_members()
     s.upgrade("stopped=false,restore.id=bad,restore.from=missing.db --timeout 10s", good=False)
@@ -166,7 +150,7 @@ def test_a_failed_restore_changes_nothing(s):
     s.check_data(3, greeting="hello", after="restore")
 
 
-def test_a_reinstall_reuses_the_volumes_only_when_asked(s):
+def a_reinstall_reuses_the_volumes_only_when_asked(s):
     ca = s.certificates()["kedge-ca"]
     s.sh("helm uninstall kedge")  # Helm 4.2.0's --wait sometimes fails at once, with "still exists"
     wait_for("the end of all members", lambda: not {"kedge-0", "kedge-1", "kedge-2"} & s.objects("pods").keys())
@@ -181,7 +165,7 @@ def test_a_reinstall_reuses_the_volumes_only_when_asked(s):
     s.check_data(3, greeting="hello", after="restore")
 
 
-def test_a_cluster_that_lost_all_volumes_waits_for_a_restore_from_its_encrypted_bucket(s):
+def a_cluster_that_lost_all_volumes_waits_for_a_restore_from_its_encrypted_bucket(s):
     s.page("helm-backup")
     check(any(s.bucket.content(f"prod/{name}").startswith(b"age-encryption") for name in s.bucket.names("prod")), "no encrypted backup")
     s.stop_members()
@@ -195,14 +179,14 @@ def test_a_cluster_that_lost_all_volumes_waits_for_a_restore_from_its_encrypted_
     s.check_data(3, greeting="hello", after="restore")
 
 
-def test_a_volume_lost_after_a_restore_is_not_restored_again(s):
+def a_volume_lost_after_a_restore_is_not_restored_again(s):
     s.ctl(0, "put after everything")
     s.sh("kubectl delete secret backup-key")
     s.replace_the_first_volume()
     s.check_data(3, greeting="hello", after="everything")
 
 
-def test_an_unfinished_restore_that_is_taken_back_starts_no_second_cluster(s):
+def an_unfinished_restore_that_is_taken_back_starts_no_second_cluster(s):
     s.sh(f"kubectl create secret generic backup-key --from-file={s.folder}/identity")
     s.page("helm-backup")
     s.ctl(0, "put old cluster")
@@ -213,7 +197,7 @@ def test_an_unfinished_restore_that_is_taken_back_starts_no_second_cluster(s):
     s.await_refusal("kedge-0", "with a new restore.id", lambda: s.sh("kubectl delete configmap kedge-bootstrap; kubectl delete pod kedge-0"))
 
 
-def test_a_restore_that_timed_out_finishes_with_the_same_values(s):
+def a_restore_that_timed_out_finishes_with_the_same_values(s):
     s.restore_the_first_member_only("restore.id=late")
     s.upgrade("stopped=false,restore.id=late")
     s.check_data(3, greeting="hello", after="everything")
@@ -221,7 +205,7 @@ def test_a_restore_that_timed_out_finishes_with_the_same_values(s):
     s.running = s.revision()
 
 
-def test_a_restore_that_finished_after_its_timeout_is_not_repeated_for_a_lost_volume(s):
+def a_restore_that_finished_after_its_timeout_is_not_repeated_for_a_lost_volume(s):
     s.stop_members()
     s.upgrade("stopped=false,restore.id=once --timeout 5s", good=False)
     s.sh("kubectl rollout status statefulset/kedge --timeout=2m")
@@ -233,14 +217,14 @@ def test_a_restore_that_finished_after_its_timeout_is_not_repeated_for_a_lost_vo
     s.check_data(3, greeting="hello", after="once")
 
 
-def test_a_rollback_keeps_that_restore_and_does_not_let_its_id_restore_again(s):
+def a_rollback_keeps_that_restore_and_does_not_let_its_id_restore_again(s):
     s.sh(f"helm rollback kedge {s.running} --wait")
     s.stop_members()
     check("Nothing new was restored" in s.upgrade("stopped=false,restore.id=once"), "the id restored again")
     s.check_data(3, greeting="hello", after="once")
 
 
-def test_the_job_of_a_failed_upgrade_adds_no_member_to_a_smaller_cluster(s):
+def the_job_of_a_failed_upgrade_adds_no_member_to_a_smaller_cluster(s):
     s.stop_members()
     s.kubelet.held = {"kedge-0", "kedge-1", "kedge-2"}
     s.upgrade("stopped=false --timeout 30s", good=False)
@@ -250,7 +234,7 @@ def test_the_job_of_a_failed_upgrade_adds_no_member_to_a_smaller_cluster(s):
     check(not tally.until(lambda: "kedge-1" in s.ctl(0, "member list"), 15, 1), "kedge-1 was added")
 
 
-def test_volumes_from_before_a_restore_start_no_second_cluster(s):
+def volumes_from_before_a_restore_start_no_second_cluster(s):
     s.ctl(0, "put after alone")
     s.stop_members()
     s.small_and_stopped = s.revision()
@@ -262,25 +246,25 @@ def test_volumes_from_before_a_restore_start_no_second_cluster(s):
     s.check_data(3, greeting="hello", after="alone")
 
 
-def test_a_rollback_to_a_smaller_stopped_revision_removes_members_first(s):
+def a_rollback_to_a_smaller_stopped_revision_removes_members_first(s):
     s.sh(f"helm rollback kedge {s.small_and_stopped}")
     s.stop_members()
     s.upgrade("stopped=false")
     s.check_data(1, greeting="hello", after="alone")
 
 
-def main():
-    if not HELM or not all(map(programs.is_there, (APISERVER, CONTROLLERS, KUBECTL))):
-        tally.skip_all("no helm or Kubernetes: ./bootstrap helm && tests/interop/build.sh kubernetes")
+def test_the_life_of_a_release(stack):
     dns.alone()
-    kubelet.Pod = Pod
     site = Site()
-    try:
-        site.start()
-        tally.in_turn(tally.scenarios(globals()), site, state=site.kubelet.last_words)
-    finally:
-        site.close()
-    tally.end()
-
-
-main()
+    stack.callback(site.bucket.close)
+    site.start()
+    tally.run_steps([install, restore, a_failed_restore_changes_nothing, a_reinstall_reuses_the_volumes_only_when_asked,
+                     a_cluster_that_lost_all_volumes_waits_for_a_restore_from_its_encrypted_bucket,
+                     a_volume_lost_after_a_restore_is_not_restored_again,
+                     an_unfinished_restore_that_is_taken_back_starts_no_second_cluster,
+                     a_restore_that_timed_out_finishes_with_the_same_values,
+                     a_restore_that_finished_after_its_timeout_is_not_repeated_for_a_lost_volume,
+                     a_rollback_keeps_that_restore_and_does_not_let_its_id_restore_again,
+                     the_job_of_a_failed_upgrade_adds_no_member_to_a_smaller_cluster,
+                     volumes_from_before_a_restore_start_no_second_cluster,
+                     a_rollback_to_a_smaller_stopped_revision_removes_members_first], site)

@@ -2,15 +2,18 @@
 certificates and without, that passes the installer's probe, keeps a key over a restart and ends when it is told to."""
 
 import os
-import shutil
 import subprocess
 import tempfile
 import urllib.request
 
-from harness import programs, tally
+import pytest
+from harness import programs
 from harness.certificates import Authority
+from harness.member import Member
 from harness.ports import free_port
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.quick
 
 GCM = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
 
@@ -137,13 +140,6 @@ def by_hand(p):
                 "--auto-compaction-retention=5m", *p.tls(flag)]
 
 
-def begin(place, installer):
-    variables, arguments = installer(place)
-    with open(os.path.join(place.folder, "log"), "ab") as log:
-        return subprocess.Popen([programs.KEDGE, *arguments], env={"PATH": os.environ["PATH"], **variables}, stdout=log, stderr=log,
-                                cwd=place.folder)
-
-
 def probe(place, process):
     """As the installer asks: its metrics port if it has one, else the client's."""
     log = os.path.join(place.folder, "log")
@@ -155,31 +151,27 @@ def probe(place, process):
         return programs.run(programs.KEDGECTL, f"--endpoints={place.client}", *place.trust(), "endpoint", "health").status == 0
 
 
-def started(installer, authority):
-    folder = tempfile.mkdtemp(prefix="kedge-e2e.")
-    place, process = Place(folder, authority), None
+@pytest.fixture(scope="module")
+def signer():
+    authority = Authority(tempfile.mkdtemp())
+    authority.sign("server")
+    return authority
+
+
+@pytest.mark.parametrize("scheme", ["http", "https"])
+@pytest.mark.parametrize("installer", [kubeadm, rke2, talos, k0s, openshift, operator, kubespray, debian, by_hand])
+def test_a_member_starts_restarts_and_stops(installer, scheme, signer):
+    member = Member()
+    place = Place(member.folder, signer if scheme == "https" else None)
     ctl = (programs.KEDGECTL, f"--endpoints={place.client}", *place.trust())
-    try:
-        for place.again in (False, True):
-            process = begin(place, installer)
-            wait_for("ready", lambda: probe(place, process), 30)
-            if not place.again:
-                check_equal("put", programs.run(*ctl, "put", "a", "1").out, "OK\n")
-            check_equal("get", programs.run(*ctl, "get", "a", "--print-value-only").out, "1\n")
-            process.terminate()
-            check_equal("it ends", process.wait(30), -15)
-        check_equal("etcd can read it", os.path.exists(os.path.join(place.data, "member/snap/tmp.store")), installer is rke2)
-    finally:
-        if process is not None and process.poll() is None:
-            process.kill()
-            process.wait()
-        shutil.rmtree(folder)
-
-
-with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as certificates:
-    signer = Authority(certificates)
-    signer.sign("server")
-    for who in (kubeadm, rke2, talos, k0s, openshift, operator, kubespray, debian, by_hand):
-        for trusted in (None, signer):
-            tally.scenario(started, who, trusted, name=f"{who.__name__}{' with certificates' if trusted else ''}")
-tally.end()
+    for place.again in (False, True):
+        variables, arguments = installer(place)
+        member.launch(*arguments, env=programs.environment(**variables), cwd=place.folder)
+        process = member.process
+        wait_for("ready", lambda: probe(place, process), 30)
+        if not place.again:
+            check_equal("put", programs.run(*ctl, "put", "a", "1").out, "OK\n")
+        check_equal("get", programs.run(*ctl, "get", "a", "--print-value-only").out, "1\n")
+        process.terminate()
+        check_equal("it ends", process.wait(30), -15)
+    check_equal("etcd can read it", os.path.exists(os.path.join(place.data, "member/snap/tmp.store")), installer is rke2)

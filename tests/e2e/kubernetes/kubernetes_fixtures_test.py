@@ -1,4 +1,3 @@
-# Only in make prove: it downloads k8s.io/api.
 """Each protobuf fixture of k8s.io/api, for every release in its testdata, decodes to the JSON file beside it."""
 
 import json
@@ -9,12 +8,15 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+import pytest
+
 from harness import programs, tally
 from harness.clients.gateway import b64, post
-from harness.subjects.undeleting import server
 
-INTEROP = Path(__file__).resolve().parents[1] / "interop"
+INTEROP = Path(programs.ROOT, "tests/interop")
 GO = shutil.which("go", path=os.environ["PATH"] + ":/usr/local/go/bin")
+
+pytestmark = [pytest.mark.own_suite("it downloads k8s.io/api"), pytest.mark.skipif(not GO, reason="no Go")]
 
 
 def testdata():
@@ -43,18 +45,15 @@ def check_release(member, release):
     tally.expect(f"{release.name} has fixtures", decoded > 100, decoded)
 
 
-def check_table():
+def test_the_table_of_types_is_current():
     table = subprocess.check_output([GO, "run", "./kubernetes_types"], cwd=INTEROP)
     committed = (INTEROP / "../../cmd/common/kubernetes/types.def").read_bytes()
     tally.expect("types.def is what its generator prints", table == committed, "see tests/interop/kubernetes_types/main.go")
 
 
-if GO is None:
-    tally.skip_all("no Go")
-releases = sorted(path for path in testdata().iterdir() if path.is_dir())
-tally.expect("the testdata has earlier releases", len(releases) > 1, releases)
-with server() as running:
-    for directory in releases:
-        check_release(running, directory)
-check_table()
-tally.end()
+@pytest.mark.flags("--unsafe-no-fsync")
+def test_each_fixture_is_decoded(member):
+    releases = sorted(path for path in testdata().iterdir() if path.is_dir())
+    tally.expect("the testdata has earlier releases", len(releases) > 1, releases)
+    for release in releases:
+        check_release(member, release)

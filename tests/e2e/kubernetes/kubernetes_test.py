@@ -5,37 +5,31 @@ Kubernetes)."""
 import os
 import re
 import shutil
-import signal
 import subprocess
-import tempfile
 import time
 
+import pytest
 from harness.fakes import buckets, kubernetes
-from harness import tally
 from harness.subjects.chart import CHART
 from harness.programs import KEDGE, KEDGECTL, KEDGEUTL, ROOT, begin, environment, run
 from harness.tally import check, check_equal, wait_for
 
-HERE = os.path.dirname(os.path.abspath(__file__))
 DEPLOY = os.path.join(ROOT, "deploy", "kubernetes")
 
 
 class Cluster:
     """A folder with programs, manifests and state; kubectl works on it."""
 
-    def __init__(self):
-        self.folder = tempfile.mkdtemp(prefix="kedge-e2e.")
+    def __init__(self, folder):
+        self.folder, self.kube = folder, kubernetes.Kube(folder)
         os.chmod(self.folder, 0o755)  # pods are other users
         self.bin = os.path.join(self.folder, "bin")
         os.mkdir(self.bin)
         for program in (KEDGE, KEDGECTL, KEDGEUTL):
             shutil.copy(program, self.bin)
-        tools = os.path.join(self.folder, "tools")
-        os.mkdir(tools)
-        with open(os.path.join(tools, "kubectl"), "w", encoding="utf-8") as f:
-            f.write(f'#!/bin/sh\nexec /usr/bin/python3 {HERE}/kubernetes.py "$@"\n')
-        os.chmod(os.path.join(tools, "kubectl"), 0o755)
-        self.env = os.environ | {"KEDGE_KUBE": self.folder, "PATH": tools + ":" + os.environ["PATH"]}
+        self.program("kubectl", self.kube.kubectl_script)
+        self.resolve("nothing")
+        self.env = os.environ | {"PATH": self.bin + ":" + os.environ["PATH"]}
         self.manifests = os.path.join(self.folder, "manifests")
         shutil.copytree(DEPLOY, self.manifests)
 
@@ -52,15 +46,12 @@ class Cluster:
         before, change, after = script.partition("kubectl exec kedge-0 -- kedgectl member replace")
         self.sh(before)
         if change:
-            os.kill(self.kube().state["pods"]["kedge-2"]["pid"], signal.SIGTERM)  # the page replaces a member that is down
+            self.kube.state["pods"]["kedge-2"]["process"].terminate()  # the page replaces a member that is down
             time.sleep(5.5)  # members are not changed before all have reached each other for five seconds
             self.sh(change + after)
 
-    def kube(self):
-        return kubernetes.Kube(self.folder)
-
     def ctl(self, member, *words):
-        env = environment(ETCDCTL_ENDPOINTS=f"http://{self.kube().address(f'kedge-{member}')}:2379")
+        env = environment(ETCDCTL_ENDPOINTS=f"http://{self.kube.address(f'kedge-{member}')}:2379")
         result = run(KEDGECTL, *words, env=env)
         check(result.status == 0, f"{words}: {result}")
         return result.out
@@ -85,10 +76,9 @@ class Cluster:
 
     def backup(self, name, good=True):
         """A run of the CronJob as it stands in the folder of manifests; gives its log."""
-        kube = self.kube()
+        kube = self.kube
         self.apply(kube, "backup.yaml")
         status = kube.run_cron_job("kedge-backup", name)
-        kube.save()
         assert (status == 0) == good, (name, status, kube.log(name))
         return kube.log(name)
 
@@ -96,9 +86,16 @@ class Cluster:
         """The same; gives the name of the file."""
         return re.search("^saved and verified: (.*)$", self.backup(name), re.MULTILINE).group(1)
 
+    def fill_backups(self):
+        """Gives the backups. One more would prune the first."""
+        self.edit("backup.yaml", 'value: "48"', 'value: "1"')
+        self.saved("first")
+        self.ctl(0, "put", "after", "first")
+        return self.backups()
+
     def restore(self, file, token, good=True):
         """Runs the three Jobs; gives their logs."""
-        kube = self.kube()
+        kube = self.kube
         jobs = [f"kedge-restore-{i}" for i in range(3)]
         for job in jobs:
             if kube.find("Job", job):
@@ -106,17 +103,15 @@ class Cluster:
         data = {"FILE": file, "TOKEN": token}
         kube.apply({"kind": "ConfigMap", "metadata": {"name": "kedge-restore"}, "data": data})
         self.apply(kube, "restore/jobs.yaml")
-        kube.save()
         for job in jobs:
             assert (kube.state["done"][job] == 0) == good, (job, kube.log(job))
         return [kube.log(job) for job in jobs]
 
     def scale(self, members):
-        kube = self.kube()
+        kube = self.kube
         statefulset = kube.find("StatefulSet", "kedge")
         statefulset["spec"]["replicas"] = members
         kube.reconcile(statefulset)
-        kube.save()
         return kube
 
     def stop_members(self):
@@ -136,15 +131,9 @@ class Cluster:
         self.program("getent", f'[ "$2" = "{name}" ] && echo found')
         self.program("sleep", "exec /bin/sleep 0.05")
 
-    def stop_member(self, member):
-        kube = self.kube()
-        kube.stop(f"kedge-{member}")
-        kube.save()
-        return kube
-
     def chart_check(self, replicas, installed=3, **env):
         """Runs the script of the chart's Job kedge-check, for a change from `installed` members to `replicas`."""
-        kube = self.kube()
+        kube = self.kube
         pairs = [f"kedge-{i}=http://{kube.address(f'kedge-{i}')}:2380" for i in range(3)]
         env = {"MEMBERS": ",".join(pairs[:replicas]), "INSTALLED": ",".join(pairs[:installed]), "PEER_DOMAIN": "peers",
                "ETCDCTL_ENDPOINTS": ",".join(f"http://{kube.address(pod)}:2379" for pod in kube.state["pods"]),
@@ -157,11 +146,19 @@ class Cluster:
         result = self.chart_check(*arguments, **env)
         check(result.status == 1 and reason in result.out, f"expected a refusal with {reason!r}: {result}")
 
-    def close(self):
-        self.kube().close()
+
+@pytest.fixture
+def c(folder):
+    """Three running members with one key."""
+    c = Cluster(folder)
+    c.sh(f"kubectl apply -f {c.manifests}; kubectl rollout status")
+    c.kube.find("ConfigMap", "kedge")["data"]["ETCD_INITIAL_CLUSTER_STATE"] = "existing"
+    c.ctl(0, "put", "kept", "yes")
+    return c
 
 
-def test_the_pages_begin_a_cluster_save_it_and_restore_it(c):
+def test_the_pages_begin_a_cluster_save_it_and_restore_it(folder):
+    c = Cluster(folder)
     c.page("kubernetes.md")
     c.ctl(0, "put", "kept", "yes")
     # The page's restore is of the page's backup: what comes between the two is lost.
@@ -172,6 +169,7 @@ def test_the_pages_begin_a_cluster_save_it_and_restore_it(c):
     assert left == ["data"], left
 
 
+@pytest.mark.quick
 def test_revisions_go_on_far_above_those_before_a_restore(c):
     before = int(c.ctl(0, "get", "kept", "-w", "fields").split('"Revision" : ')[1].split()[0])
     file = c.saved("for-revisions")
@@ -185,8 +183,11 @@ def test_revisions_go_on_far_above_those_before_a_restore(c):
     assert "compacted" in c.sh(f"kubectl exec kedge-0 -- kedgectl get kept --rev {before}", good=False)
 
 
+@pytest.mark.quick
 def test_backups_are_pruned_to_the_number_wanted_oldest_first(c):
     c.edit("backup.yaml", 'value: "48"', 'value: "3"')
+    for _ in range(10):
+        c.ctl(0, "put", "n", "")
     # More than one digit of revision more, and names of others.
     for name in ("kedge-20200101T000000Z-r9.db", "kedge-20200101T000001Z-r10.db"):
         with open(c.claim("kedge-backup", name), "w", encoding="utf-8") as f:
@@ -204,45 +205,39 @@ def test_backups_are_pruned_to_the_number_wanted_oldest_first(c):
 
 
 def test_backups_of_a_cluster_that_was_further_are_not_pruned(c):
+    c.fill_backups()
     name = "kedge-20200101T000000Z-r900000000000000.db"
     with open(c.claim("kedge-backup", name), "w", encoding="utf-8") as f:
         f.write("from before the data was lost")
     assert f"kept: {name}" in c.backup("reborn")
-    os.unlink(c.claim("kedge-backup", name))
 
 
 def test_a_number_that_is_none_removes_nothing(c):
-    before = c.backups()
-    last = 'value: "3"'
+    before = c.fill_backups()
+    last = 'value: "1"'
     for bad in ("0", "", "-1", "3x"):
         c.edit("backup.yaml", last, f'value: "{bad}"')
         last = f'value: "{bad}"'
         assert "how many backups are kept" in c.backup(f"number{bad}", good=False)
-    c.edit("backup.yaml", last, 'value: "3"')
     assert c.backups() == before
 
 
 def test_a_backup_that_fails_changes_nothing(c):
-    before = c.backups()
+    before = c.fill_backups()
     c.edit("backup.yaml", "http://kedge:2379", "http://127.0.0.1:1")
-    kube = c.kube()
+    kube = c.kube
     kube.apply({"kind": "Secret", "metadata": {"name": "kedge-client"}, "stringData": {"ETCDCTL_COMMAND_TIMEOUT": "1s"}})
-    kube.save()
     c.backup("unreachable", good=False)
     assert c.backups() == before
-    c.edit("backup.yaml", "http://127.0.0.1:1", "http://kedge:2379")
 
 
 def test_a_backup_that_does_not_verify_gets_no_name(c):
-    before = c.backups()
+    before = c.fill_backups()
     # In kedgectl's place: it writes a file that is almost right.
     os.rename(os.path.join(c.bin, "kedgectl"), os.path.join(c.bin, "kedgectl.real"))
-    with open(os.path.join(c.bin, "kedgectl"), "w", encoding="utf-8") as f:
-        f.write('#!/bin/sh\n"$0.real" "$@" && printf x | dd of="$3" bs=1 seek=5000 conv=notrunc 2>/dev/null\n')
-    os.chmod(os.path.join(c.bin, "kedgectl"), 0o755)
-    c.backup("damaged", good=False)
+    c.program("kedgectl", '"$0.real" "$@" && { [ "$1" != snapshot ] || printf x | dd of="$3" bs=1 seek=5000 conv=notrunc; }')
+    assert "Snapshot saved" in c.backup("damaged", good=False)
     assert c.backups() == before
-    os.rename(os.path.join(c.bin, "kedgectl.real"), os.path.join(c.bin, "kedgectl"))
 
 
 def test_a_backup_removes_the_file_of_a_killed_pod_but_not_that_of_a_running_one(c):
@@ -253,12 +248,12 @@ def test_a_backup_removes_the_file_of_a_killed_pod_but_not_that_of_a_running_one
     os.utime(killed, (0, time.time() - 3600))
     c.backup("beside-another")
     assert [f for f in c.backups() if f.startswith(".new")] == [os.path.basename(running)], c.backups()
-    os.unlink(running)
 
 
+@pytest.mark.quick
 def test_a_damaged_file_is_not_restored(c):
+    good = c.saved("good")
     c.ctl(0, "put", "kept", "still")
-    good = [f for f in c.backups() if f.startswith("kedge-2")][-1]
     with open(c.claim("kedge-backup", good), "rb") as f:
         data = bytearray(f.read())
     data[len(data) // 2] ^= 1
@@ -273,7 +268,8 @@ def test_a_damaged_file_is_not_restored(c):
 
 
 def test_a_restore_beside_a_running_member_is_refused(c):
-    good = [f for f in c.backups() if f.startswith("kedge-2")][-1]
+    good = c.saved("good")
+    c.ctl(0, "put", "kept", "still")
     logs = c.restore(good, "running", good=False)
     assert all("runs on this volume" in log for log in logs), logs
     assert c.ctl(0, "get", "kept", "--print-value-only") == "still\n"
@@ -295,6 +291,7 @@ def test_a_restore_done_twice_is_done_once(c):
 
 
 def test_a_restore_that_was_cut_off_goes_through_the_next_time(c):
+    c.ctl(0, "put", "after", "restore")
     good = c.saved("cut")
     c.stop_members()
     # Between the old data's leaving and the new data's coming, and before that.
@@ -322,34 +319,32 @@ def test_a_member_alone_lives_and_is_not_ready(c):
     c.start_members()
 
 
-def test_a_bucket_that_pods_open_by_their_tokens(c):
+@pytest.mark.quick
+def test_a_bucket_that_pods_open_by_their_tokens(c, stack):
     store = buckets.Store(region="eu-central-1")
+    stack.callback(store.close)
     store.web_token = "sts.amazonaws.com/kedge-backup"
-    try:
-        c.edit("bucket/backup.yaml", "s3://my-bucket/kedge", store.url("kedge"))
-        c.edit("bucket/backup.yaml", "  # For other providers",
-               f"  AWS_ENDPOINT_URL_S3: {store.endpoint}\n  AWS_ENDPOINT_URL_STS: {store.endpoint}/sts\n  # For other providers")
-        c.ctl(0, "put", "in-a-bucket", "yes")
-        kube = c.kube()
-        c.apply(kube, "bucket/backup.yaml")
-        status = kube.run_cron_job("kedge-bucket-backup", "bucket")
-        kube.save()
-        assert status == 0 and "sts" in store.requests, kube.log("bucket")
-        url = re.search("^saved and verified: (.*)$", kube.log("bucket"), re.MULTILINE).group(1)
-        c.stop_members()
-        with open(os.path.join(c.manifests, "restore", "jobs.yaml"), encoding="utf-8") as f:
-            text = f.read()
-        projected = re.search("For a bucket: (projected: .*)$", text, re.MULTILINE).group(1)
-        c.edit("restore/jobs.yaml", "persistentVolumeClaim: {claimName: kedge-backup, readOnly: true}", projected)
-        c.restore(url, "bucket")
-        c.start_members()
-        assert c.ctl(2, "get", "in-a-bucket", "--print-value-only") == "yes\n"
-    finally:
-        store.close()
+    c.edit("bucket/backup.yaml", "s3://my-bucket/kedge", store.url("kedge"))
+    c.edit("bucket/backup.yaml", "  # For other providers",
+           f"  AWS_ENDPOINT_URL_S3: {store.endpoint}\n  AWS_ENDPOINT_URL_STS: {store.endpoint}/sts\n  # For other providers")
+    c.ctl(0, "put", "in-a-bucket", "yes")
+    kube = c.kube
+    c.apply(kube, "bucket/backup.yaml")
+    status = kube.run_cron_job("kedge-bucket-backup", "bucket")
+    assert status == 0 and "sts" in store.requests, kube.log("bucket")
+    url = re.search("^saved and verified: (.*)$", kube.log("bucket"), re.MULTILINE).group(1)
+    c.stop_members()
+    with open(os.path.join(c.manifests, "restore", "jobs.yaml"), encoding="utf-8") as f:
+        text = f.read()
+    projected = re.search("For a bucket: (projected: .*)$", text, re.MULTILINE).group(1)
+    c.edit("restore/jobs.yaml", "persistentVolumeClaim: {claimName: kedge-backup, readOnly: true}", projected)
+    c.restore(url, "bucket")
+    c.start_members()
+    assert c.ctl(2, "get", "in-a-bucket", "--print-value-only") == "yes\n"
 
 
 def test_a_missing_config_map_keeps_a_restore_from_starting(c):
-    c.sh("kubectl delete configmap kedge-restore; kubectl delete job -l app.kubernetes.io/component=restore")
+    c.ctl(0, "put", "after", "restore")
     c.sh(f"kubectl apply -f {c.manifests}/restore/jobs.yaml")
     assert "CreateContainerConfigError" in c.sh("kubectl logs job/kedge-restore-0")
     assert c.ctl(0, "get", "after", "--print-value-only") == "restore\n"
@@ -357,25 +352,23 @@ def test_a_missing_config_map_keeps_a_restore_from_starting(c):
 
 def test_a_deleted_pod_keeps_running_while_the_quorum_needs_it(c):
     c.resolve("kedge-ready.default.svc")
-    kube = c.stop_member(0)
+    kube = c.kube
+    kube.stop("kedge-0")
     c.ctl(1, "status", "--wait", "--safe-to-stop", "kedge-0")
-    with open(os.path.join(c.folder, "logs", "hook"), "w", encoding="utf-8") as log:
+    with open(kube.log_path("hook"), "w", encoding="utf-8") as log:
         hook = kube.pre_stop("kedge-2", log)
-        try:
-            wait_for("more rounds than the hook may miss", lambda: hook.poll() is not None or kube.log("hook").count("found") > 6)
-            check(hook.poll() is None, f"the hook ended while kedge-0 was down: {kube.log('hook')}")
-            c.resolve("nothing")
-            check_equal("the hook's status when no pod stays", hook.wait(60), 0)
-            c.resolve("kedge-ready.default.svc")
-            hook = kube.pre_stop("kedge-2", log)
-            c.start_members()
-            check_equal("the hook's status when kedge-0 is back", hook.wait(60), 0)
-        finally:
-            hook.kill()
+        wait_for("more rounds than the hook may miss", lambda: hook.poll() is not None or kube.log("hook").count("found") > 6)
+        check(hook.poll() is None, f"the hook ended while kedge-0 was down: {kube.log('hook')}")
+        c.resolve("nothing")
+        check_equal("the hook's status when no pod stays", hook.wait(60), 0)
+        c.resolve("kedge-ready.default.svc")
+        hook = kube.pre_stop("kedge-2", log)
+        c.start_members()
+        check_equal("the hook's status when kedge-0 is back", hook.wait(60), 0)
 
 
 def test_the_chart_refuses_a_change_that_would_cost_the_quorum(c):
-    c.stop_member(0)
+    c.kube.stop("kedge-0")
     c.check_refused("would cost the quorum", 3)
     c.check_refused("kedge-0 would remain", 1)
     check_equal("members", len(c.ctl(1, "member", "list").splitlines()), 3)
@@ -393,8 +386,9 @@ def test_the_chart_refuses_what_argo_cd_cannot_see_when_it_renders(c):
         check(result.status == 0, f"a second sync of a restore, with {state}: {result}")
 
 
+@pytest.mark.quick
 def test_the_charts_scripts_wait_for_membership_and_stop_on_sigterm(c):
-    kube, volume = c.kube(), os.path.join(c.folder, "empty")
+    kube, volume = c.kube, os.path.join(c.folder, "empty")
     os.mkdir(volume)
     endpoint = f"http://{kube.address('kedge-0')}:2379"
     env = environment(PATH=f"{c.bin}:/usr/bin:/bin", VOLUME=volume, POD_NAME="kedge-3", CLUSTER_ENDPOINT=endpoint,
@@ -402,34 +396,22 @@ def test_the_charts_scripts_wait_for_membership_and_stop_on_sigterm(c):
     restoring = {"RESTORE_ID": "a", "RESTORE_TOKEN": "a-1", "PEER_URL": "http://kedge-3:2380", "ETCDCTL_ENDPOINTS": endpoint}
     for script, more in ("start.sh", {}), ("restore.sh", restoring):
         process = begin("sh", os.path.join(CHART, "scripts", script), "--version", env=env | more)
-        try:
-            check(process.stdout.readline().startswith("Waiting until"), f"{script} does not wait")
-            process.terminate()
-            # As process 1 of a container, a script without a handler would ignore the signal.
-            check_equal(f"the status of {script}", process.wait(30), 1)
-        finally:
-            process.kill()
+        check(process.stdout.readline().startswith("Waiting until"), f"{script} does not wait")
+        process.terminate()
+        # As process 1 of a container, a script without a handler would ignore the signal.
+        check_equal(f"the status of {script}", process.wait(30), 1)
+        process.communicate()
 
 
 def test_the_chart_repairs_the_last_member_and_scales_down(c):
-    c.stop_member(2)
+    c.kube.stop("kedge-2")
     result = c.chart_check(3)
     check(result.status == 0, f"only the member that restarts first is down: {result}")
     c.program("sleep", "exec /bin/sleep 0.5")
+    c.kube.state["pods"]["kedge-1"]["process"].may_exit(0)  # it is removed
     result = c.chart_check(1)
     check(result.status == 0, result)
     check_equal("members", [line.split(", ")[2] for line in c.ctl(0, "member", "list").splitlines()], ["kedge-0"])
     c.resolve("kedge-ready.default.svc")
-    check_equal("the hook's status for the only member", c.kube().pre_stop("kedge-0", subprocess.DEVNULL).wait(60), 0)
-
-
-def main():
-    cluster = Cluster()
-    try:
-        tally.in_turn(tally.scenarios(globals()), cluster)
-    finally:
-        cluster.close()
-    tally.end()
-
-
-main()
+    with open(c.kube.log_path("hook"), "w", encoding="utf-8") as log:
+        check_equal("the hook's status for the only member", c.kube.pre_stop("kedge-0", log).wait(60), 0)

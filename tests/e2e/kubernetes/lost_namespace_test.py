@@ -1,30 +1,28 @@
-# Only in make prove: it needs Kubernetes, which takes ten minutes to build.
 """A namespace is deleted by mistake, and comes back while the control plane runs: from a second API server on `kedgeutl open`,
 and through `kedgectl undelete --namespace`. Every stored object must also decode to what the API server responds."""
 
 import datetime
 import os
 import subprocess
-import tempfile
-import threading
 import time
-import types
 
-from harness import control_plane, programs, tally
+import pytest
+from harness import control_plane, programs
 from harness.cluster import Cluster
 from harness.control_plane import KUBECTL, ControlPlane, Refused, name
 from harness.clients.metrics_page import metric
-from harness.ports import free_port
+from harness.member import Member
 from harness.subjects.stored_objects import documents
 from harness.tally import equal, expect, wait
+from harness.writer import Writer
 
 SHOP = "/api/v1/namespaces/shop"
 KINDS = {"configmaps": 20, "secrets": 20, "services": 10}
 APPS, WIDGETS = "/apis/apps/v1/namespaces/shop", "/apis/example.com/v1/namespaces/shop/widgets"
 TENANTS = "/apis/example.com/v1/tenants"
 
-if not control_plane.is_built() or not programs.is_there(KUBECTL):
-    tally.skip_all("no kube-apiserver or kubectl: tests/interop/build.sh kubernetes")
+pytestmark = [pytest.mark.own_suite("it needs Kubernetes, which takes ten minutes to build"),
+              pytest.mark.skipif(not control_plane.is_built(), reason="no Kubernetes: tests/interop/build.sh kubernetes")]
 
 
 def make(plane):
@@ -43,28 +41,6 @@ def content(plane):
             for kind in KINDS for o in plane.get(f"{SHOP}/{kind}?labelSelector=of=shop")["items"]}
 
 
-class Life:
-    """Somebody who writes into the real one all the while."""
-
-    def __init__(self, plane):
-        self.plane, self.over, self.count, self.longest = plane, False, 0, 0
-        plane.post("/api/v1/namespaces/default/configmaps", {"metadata": {"name": "life"}, "data": {"n": "0"}})
-        self.thread = threading.Thread(target=self.run, daemon=True)
-        self.thread.start()
-
-    def run(self):
-        while not self.over:
-            begun = time.monotonic()
-            self.plane.patch("/api/v1/namespaces/default/configmaps/life", {"data": {"n": str(self.count + 1)}})
-            self.count += 1
-            self.longest = max(self.longest, time.monotonic() - begun)
-            time.sleep(0.01)
-
-    def end(self):
-        self.over = True
-        self.thread.join()
-
-
 def is_gone(plane):
     try:
         plane.once("GET", SHOP)
@@ -79,21 +55,17 @@ def kubectl(plane, command):
 
 def bring_back(plane, place, moment):
     """As docs/guides/restore.md has it."""
-    port = free_port()
-    store = types.SimpleNamespace(scheme="http", identity=(), members=[types.SimpleNamespace(endpoint=f"127.0.0.1:{port}")])
-    opened = programs.begin(programs.KEDGEUTL, "open", place, f"--at={moment}", f"--listen=127.0.0.1:{port}")
-    past = ControlPlane(store)
-    try:
-        expect("the past is on a port", "until Ctrl-C" in opened.stdout.readline(), "")
-        past.start_server()
-        plane.post("/api/v1/namespaces", {"metadata": {"name": "shop"}})
-        objects = kubectl(past, f"-n shop get {','.join(KINDS)} -l of=shop -o yaml")
-        done = subprocess.run(f"{objects} | {kubectl(plane, 'create -f -')}", shell=True, capture_output=True, text=True, check=False)
-        equal("created again", (done.returncode, done.stdout.count(" created")), (0, 50))
-    finally:
-        past.close()
-        opened.terminate()
-        opened.wait(30)
+    opened = Member(program=programs.KEDGEUTL)
+    opened.launch("open", place, f"--at={moment}", f"--listen={opened.endpoint}")
+    past = ControlPlane(Cluster(members=[opened]))
+    wait("the past is on a port", lambda: "until Ctrl-C" in opened.output())
+    past.start_server()
+    plane.post("/api/v1/namespaces", {"metadata": {"name": "shop"}})
+    objects = kubectl(past, f"-n shop get {','.join(KINDS)} -l of=shop -o yaml")
+    done = subprocess.run(f"{objects} | {kubectl(plane, 'create -f -')}", shell=True, capture_output=True, text=True, check=False)
+    equal("created again", (done.returncode, done.stdout.count(" created")), (0, 50))
+    past.stop()
+    opened.stop()
 
 
 def define(plane, kind, scope):
@@ -208,43 +180,33 @@ def lose_and_undelete(plane, member, old_owner, *source):
     equal("ReplicaSets", len(plane.get(f"{APPS}/replicasets")["items"]), 1)
 
 
-def main(place):
+def test_a_deleted_namespace_comes_back(folder, stack):
+    place = os.path.join(folder, "backups")
+    os.mkdir(place)
     cluster = Cluster(1, f"--backup-dir={place}", "--backup-log=1s")
     plane = ControlPlane(cluster)
-    try:
-        cluster.start()
-        wait("a backup for the log to follow", lambda: metric(cluster.members[0], "kedge_backup_successes_total") == 1)
-        plane.start()
-        life = Life(plane)
-        make(plane)
-        before = content(plane)
-        equal("objects", len(before), 50)
-        time.sleep(1)
-        moment = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
-        time.sleep(1)
-        plane.delete(SHOP)
-        wait("the namespace is gone", lambda: is_gone(plane), 60)
-        wait("the log has that moment", lambda: metric(cluster.members[0], "kedge_backup_log_timestamp_seconds") >= time.time() - 2)
-        so_far = life.count
-        bring_back(plane, place, moment)
-        equal("they are as they were", content(plane), before)
-        life.end()
-        expect("the real one went on", life.count > so_far, life.count)
-        print(f"{life.count} writes beside it, the longest took {life.longest * 1000:.0f} ms")
-        member, web = cluster.members[0], make_workloads(plane)
-        compare_with_api_server(plane, member)
-        lose_and_undelete(plane, member, web)
-        web = plane.get(f"{APPS}/deployments/web")
-        plane.patch(f"{SHOP}/configmaps/of-web", owned("of-web", web))
-        lose_and_undelete(plane, member, web, f"--from={place}")
-    except Exception as error:
-        raise AssertionError(plane.last_words() + cluster.last_words()) from error
-    finally:
-        plane.close()
-        cluster.close()
-
-
-with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-    os.mkdir(os.path.join(folder, "backups"))
-    main(os.path.join(folder, "backups"))
-tally.end()
+    cluster.start()
+    wait("a backup for the log to follow", lambda: metric(cluster.members[0], "kedge_backup_successes_total") == 1)
+    plane.start()
+    plane.post("/api/v1/namespaces/default/configmaps", {"metadata": {"name": "life"}})
+    life = stack.enter_context(Writer(lambda n: plane.patch("/api/v1/namespaces/default/configmaps/life", {"data": {"n": str(n)}})))
+    make(plane)
+    before = content(plane)
+    equal("objects", len(before), 50)
+    time.sleep(1)
+    moment = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
+    time.sleep(1)
+    plane.delete(SHOP)
+    wait("the namespace is gone", lambda: is_gone(plane), 60)
+    wait("the log has that moment", lambda: metric(cluster.members[0], "kedge_backup_log_timestamp_seconds") >= time.time() - 2)
+    so_far = len(life.acknowledged)
+    bring_back(plane, place, moment)
+    equal("they are as they were", content(plane), before)
+    life.stop()
+    expect("the real one went on", len(life.acknowledged) > so_far, len(life.acknowledged))
+    member, web = cluster.members[0], make_workloads(plane)
+    compare_with_api_server(plane, member)
+    lose_and_undelete(plane, member, web)
+    web = plane.get(f"{APPS}/deployments/web")
+    plane.patch(f"{SHOP}/configmaps/of-web", owned("of-web", web))
+    lose_and_undelete(plane, member, web, f"--from={place}")

@@ -3,11 +3,20 @@
 import gzip
 import json
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
 from harness.programs import ctl, said
 from harness.subjects.stored_objects import custom, documents, envelope, managed_fields, message, metadata, store
-from harness.subjects.undeleting import delete, server
+from harness.subjects.undeleting import delete
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = [pytest.mark.quick, pytest.mark.exposed, pytest.mark.flags("--unsafe-no-fsync")]
+
+
+@pytest.fixture
+def m(member):
+    return member
 
 
 def deployment(replicas, image="shop:1", *meta):
@@ -93,10 +102,8 @@ def test_watch_prints_events_and_outlasts_a_bad_value(m):
     store(m, "watched/web", deployment(0))
     delete(m, b"/registry/watched/web")
     watch = programs.Running(m, "watch", "/registry/watched/", "--prefix", f"--rev={first}", "-w", "kubernetes")
-    try:
-        wait_for("the deletion", lambda: "DELETED" in watch.text() and watch.text().endswith("\n"))
-    finally:
-        watch.close()
+    wait_for("the deletion", lambda: "DELETED" in watch.text() and watch.text().endswith("\n"))
+    watch.close()
     events = [json.loads(line) for line in watch.text().splitlines() if line.startswith("{")]
     seen = [(e["type"], e["object"]["spec"]["replicas"], int(e["object"]["metadata"]["resourceVersion"])) for e in events]
     check_equal("the events", seen, [("ADDED", 3, first), ("MODIFIED", 0, first + 2), ("DELETED", 0, first + 3)])
@@ -135,9 +142,3 @@ def test_diff_shows_changed_fields(m):
     check_equal("as JSON", changes[1]["fields"],
                 [{"path": 'spec["a.b"]', "before": 1, "after": "1"}, {"path": "spec.list[1]", "before": 2}])
     check("value" in changes[1]["after"] and "fields" not in changes[3], changes)
-
-
-with server() as member:
-    for test in tally.scenarios(globals()):
-        tally.scenario(test, member)
-tally.end()

@@ -1,32 +1,25 @@
-#!/usr/bin/python3
 """A stand-in for the scheduler, the kubelet and the cluster's DNS. It runs the pods of a real API server as processes.
 
 Each pod gets a loopback address, and each volume a directory. Mount paths and 0.0.0.0 are replaced in a container's command and
 variables. Host names stay as they are, so TLS verifies them. Init containers, restarts and readiness probes work as in a kubelet,
 but without backoff. There are no images, cgroups, liveness probes or network policies.
 
-As a program, `kubelet.py DIRECTORY POD COMMAND...` stands in for `kubectl exec`.
+As a program, `python3 -m harness.fakes.kubelet DIRECTORY POD COMMAND...` stands in for `kubectl exec`.
 """
 
 import base64
 import json
 import os
 import re
-import subprocess
 import sys
 import threading
 import time
 import urllib.request
 
+from harness import processes, scope
 from harness.control_plane import Refused
 from harness.fakes import dns
-from harness.fakes.kubernetes import expand
-
-
-def spawn(argv, env, user, **how):
-    user = user if os.getuid() == 0 else None
-    return subprocess.Popen(argv, env=env, cwd="/", stdin=subprocess.DEVNULL, user=user, group=user,
-                            extra_groups=[] if user else None, **how)
+from harness.fakes.kubernetes import expand, in_container
 
 
 def localize(text, places):
@@ -75,8 +68,13 @@ class Pod:
             ((kind, reference),) = source.items()
             env |= self.data(kind.removesuffix("Ref").lower() + "s", reference["name"], reference.get("optional"))
         for entry in container.get("env", []):
-            field = entry.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath")
-            env[entry["name"]] = self.metadata[field.removeprefix("metadata.")] if field else expand(entry["value"], env)
+            source = entry.get("valueFrom", {})
+            if reference := source.get("configMapKeyRef"):
+                if reference["key"] in (data := self.data("configmaps", reference["name"], reference.get("optional"))):
+                    env[entry["name"]] = data[reference["key"]]
+            else:
+                field = source.get("fieldRef", {}).get("fieldPath")
+                env[entry["name"]] = self.metadata[field.removeprefix("metadata.")] if field else expand(entry["value"], env)
         argv = [expand(a, env).replace("0.0.0.0", self.address) for a in container["command"] + container.get("args", [])]
         argv = [localize(a, places) for a in argv]
         env = {k: localize(v, places) for k, v in env.items()} | {"PATH": self.kubelet.programs + ":/usr/bin:/bin"}
@@ -84,7 +82,9 @@ class Pod:
         with open(os.path.join(self.kubelet.folder, self.name + ".json"), "w") as f:
             json.dump([env, user, places], f)
         with open(os.path.join(self.kubelet.folder, self.name + ".log"), "ab") as log:
-            self.process = spawn(argv, env, user, stdout=log, stderr=log, start_new_session=True)
+            self.process = processes.Server(argv, log, **in_container(env, user))
+        # The chart relies on restarts: its scripts exit with 1 to refuse a start, and so does a member that cannot join yet.
+        self.process.may_exit(0, 1)
 
     def is_ready(self):
         if self.process is None or len(self.containers) != 1 or "readinessProbe" not in self.containers[0]:
@@ -113,6 +113,7 @@ class Pod:
 
     def signal(self, number):
         if self.process is not None and self.process.poll() is None:
+            self.process.may_exit(-number)
             os.killpg(self.process.pid, number)
 
     def step(self, pod):
@@ -143,6 +144,7 @@ class Kubelet(threading.Thread):
         self.plane, self.folder, self.programs = plane, folder, programs
         self.pods, self.addresses, self.names, self.closing = {}, {}, dns.NameServer(), False
         self.held = set()  # the names of the pods that do not start
+        scope.active[-1].callback(self.close)
         self.start()
 
     def directory(self, name):
@@ -189,10 +191,6 @@ class Kubelet(threading.Thread):
         with open(os.path.join(self.folder, name + ".log"), errors="replace") as f:
             return f.read()
 
-    def last_words(self):
-        names = sorted({pod.name for pod in list(self.pods.values()) if pod.reported})
-        return "".join(f"--- {name}\n{self.log(name)[-1500:]}\n" for name in names)
-
     def close(self):
         self.closing = True
         self.join()
@@ -203,8 +201,9 @@ class Kubelet(threading.Thread):
 def main(folder, pod, *argv):
     with open(os.path.join(folder, pod + ".json")) as f:
         env, user, places = json.load(f)
-    return spawn([localize(a, places) for a in argv], env, user).wait()
+    # The caller's shell must see a crash.
+    os.execvpe("setpriv", ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", *(localize(a, places) for a in argv)], env)
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+    main(*sys.argv[1:])

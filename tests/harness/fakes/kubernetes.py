@@ -1,22 +1,24 @@
-#!/usr/bin/python3
 """Enough of Kubernetes to run what deploy/kubernetes/ describes: pods are processes on addresses of loopback, claims are folders.
 
-As a program it stands in for kubectl (kubectl below has the verbs); $KEDGE_KUBE is the folder of the cluster's state. What a
+A script stands in for kubectl (kubectl below has the verbs). It calls back into the test, which so sees every pod's exit. What a
 container runs, its variables, its probes and volumes are taken from the manifests as they are, but for paths and names: mount
 paths become folders of claims, services' names and 0.0.0.0 become addresses. Pods run as their runAsUser where that is possible.
 """
 
+import http.server
 import json
 import os
-import random
 import re
 import shutil
-import signal
 import subprocess
-import sys
+import threading
 import time
 import urllib.error
 import urllib.request
+
+import yaml
+from harness import processes, scope
+from harness.ports import free_port
 
 NAMESPACE = "default"
 READY_SECONDS, STOP_SECONDS = 60, 30
@@ -29,20 +31,15 @@ class Refused(Exception):
 class Kube:
     def __init__(self, folder):
         self.folder = folder
-        self.path = os.path.join(folder, "state.json")
-        if os.path.exists(self.path):
-            with open(self.path, encoding="utf-8") as f:
-                self.state = json.load(f)
-        else:
-            network = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
-            self.state = {"network": network, "objects": {}, "pods": {}, "done": {}}
-            for name in ("claims", "logs"):
-                os.makedirs(os.path.join(folder, name))
-
-    def save(self):
-        with open(self.path + ".new", "w", encoding="utf-8") as f:
-            json.dump(self.state, f)
-        os.rename(self.path + ".new", self.path)
+        port = free_port()  # also reserves the network
+        self.state = {"network": f"127.{port // 256}.{port % 256}", "objects": {}, "pods": {}, "done": {}}
+        for name in ("claims", "logs"):
+            os.makedirs(os.path.join(folder, name))
+        self.api = http.server.HTTPServer(("127.0.0.1", port), Handler)
+        self.api.kube = self
+        self.kubectl_script = f"printf '%s\\0' \"$@\" | curl -s --noproxy '*' --fail-with-body --data-binary @- 127.0.0.1:{port}"
+        threading.Thread(target=self.api.serve_forever, args=(0.05,), daemon=True).start()
+        scope.active[-1].callback(self.close)
 
     def find(self, kind, name):
         return self.state["objects"].get(f"{kind.lower()}/{name}")
@@ -129,14 +126,11 @@ class Kube:
             raise Refused(f"CreateContainerConfigError: no key {reference['key']} in {reference['name']}")
         return data[reference["key"]]
 
-    def run(self, pod, argv, env, log):
-        user = pod["spec"].get("securityContext", {}).get("runAsUser") if os.getuid() == 0 else None
-        inherited = {k: v for k, v in os.environ.items() if k.endswith("SAN_OPTIONS")}
-        env = inherited | env | {"PATH": os.path.join(self.folder, "bin") + ":/usr/bin:/bin"}
-        return subprocess.Popen(argv, env=env, cwd="/", stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT,
-                                start_new_session=True, user=user, group=user, extra_groups=[] if user else None)  # fmt: skip
+    def run(self, pod, argv, env, log, server=False):
+        how = in_container(env | {"PATH": f"{self.folder}/bin:/usr/bin:/bin"}, pod["spec"].get("securityContext", {}).get("runAsUser"))
+        return processes.Server(argv, log, **how) if server else subprocess.Popen(argv, stdout=log, stderr=log, **how)
 
-    def start(self, pod):
+    def start(self, pod, server=False):
         """Starts the pod's only container; gives its process."""
         (container,) = pod["spec"]["containers"]
         folders = {}
@@ -148,8 +142,8 @@ class Kube:
         argv = [self.here(expand(a, env), pod, pod["mounts"]) for a in container["command"] + container.get("args", [])]
         env.pop("CLUSTER_ENDPOINT", None)  # Only pre_stop needs it, and no member may be ready yet.
         pod["env"] = {k: self.here(v, pod, pod["mounts"]) for k, v in env.items()}
-        with open(os.path.join(self.folder, "logs", pod["name"]), "ab") as log:
-            return self.run(pod, argv, pod["env"], log)
+        with open(self.log_path(pod["name"]), "ab") as log:
+            return self.run(pod, argv, pod["env"], log, server)
 
     # --- jobs -------------------------------------------------------------------------------------------------------
 
@@ -160,9 +154,10 @@ class Kube:
         try:
             status = self.start(pod).wait(job["spec"].get("activeDeadlineSeconds", 600))
         except Refused as refused:
-            with open(os.path.join(self.folder, "logs", name), "a", encoding="utf-8") as log:
+            with open(self.log_path(name), "a", encoding="utf-8") as log:
                 log.write(f"{refused}\n")
             status = "refused"
+        processes.find_bugs(f"the Job {name}", self.log(name).splitlines())  # before a deletion removes the log
         self.state["done"][name] = status
         return status
 
@@ -172,8 +167,11 @@ class Kube:
         self.state["objects"][f"job/{name}"] = job
         return self.run_job(job)
 
+    def log_path(self, pod):
+        return os.path.join(self.folder, "logs", f"{pod}.log")
+
     def log(self, pod):
-        with open(os.path.join(self.folder, "logs", pod), encoding="utf-8", errors="replace") as log:
+        with open(self.log_path(pod), encoding="utf-8", errors="replace") as log:
             return log.read()
 
     # --- members ----------------------------------------------------------------------------------------------------
@@ -192,16 +190,13 @@ class Kube:
                 volume = {"name": claim["metadata"]["name"]}
                 volume["persistentVolumeClaim"] = {"claimName": f"{volume['name']}-{pod_name}"}
                 pod["spec"].setdefault("volumes", []).append(volume)
-            pod["pid"] = self.start(pod).pid
+            pod["process"] = self.start(pod, server=True)
             self.state["pods"][pod_name] = pod
 
     def stop(self, name):
-        pod = self.state["pods"].pop(name)
-        for sign in (signal.SIGTERM, signal.SIGKILL):
-            end = time.monotonic() + STOP_SECONDS
-            while alive(pod["pid"], sign) and time.monotonic() < end:
-                sign = 0
-                time.sleep(0.02)
+        process = self.state["pods"].pop(name)["process"]
+        process.terminate()
+        process.wait(STOP_SECONDS)
 
     def pre_stop(self, name, log):
         """Starts a member's preStop hook, and returns its process."""
@@ -225,15 +220,16 @@ class Kube:
         waiting = [(p, k) for p in self.state["pods"].values() for k in ("startupProbe", "livenessProbe", "readinessProbe")]
         while waiting:
             waiting = [(pod, kind) for pod, kind in waiting if not self.probe(pod, kind)]
-            if waiting and (time.monotonic() > end or not alive(waiting[0][0]["pid"])):
+            if waiting and (time.monotonic() > end or waiting[0][0]["process"].poll() is not None):
                 pod = waiting[0][0]["name"]
                 raise Refused(f"{pod} is not ready:\n{self.log(pod)}")
             time.sleep(0.05)
 
     def close(self):
+        self.api.shutdown()
+        self.api.server_close()
         for pod in list(self.state["pods"]):
             self.stop(pod)
-        shutil.rmtree(self.folder, ignore_errors=True)
 
 
 def expand(text, env):
@@ -245,26 +241,21 @@ def field(path, pod):
     return pod["labels"][label.group(1)] if label else {"metadata.name": pod["name"], "metadata.namespace": NAMESPACE}[path]
 
 
-def alive(pid, sign=0):
-    """Whether a process is there and not only its exit status; sends it a signal."""
-    try:
-        os.kill(pid, sign)
-        with open(f"/proc/{pid}/stat", encoding="utf-8", errors="replace") as stat:
-            return stat.read().rsplit(")", 1)[1].split()[0] != "Z"
-    except (ProcessLookupError, FileNotFoundError):
-        return False
+def in_container(env, user):
+    """Popen's arguments."""
+    user = user if os.getuid() == 0 else None
+    return {"env": {name: os.environ[name] for name in scope.SANITIZERS} | env, "cwd": "/", "stdin": subprocess.DEVNULL,
+            "start_new_session": True, "user": user, "group": user, "extra_groups": [] if user else None}
 
 
 # --- kubectl ----------------------------------------------------------------------------------------------------------
 
 
 def manifests(path):
-    import yaml  # slow to load, and seldom needed
-
     files = sorted(os.path.join(path, f) for f in os.listdir(path) if f.endswith(".yaml")) if os.path.isdir(path) else [path]
     for name in files:
         with open(name, encoding="utf-8") as f:
-            yield from (d for d in yaml.safe_load_all(f) if d)
+            yield from (d for d in yaml.load_all(f, yaml.CSafeLoader) if d)
 
 
 def chosen(kube, words, options):
@@ -293,8 +284,8 @@ def delete(kube, kind, name):
     else:
         del kube.state["objects"][f"{kind}/{name}"]
         kube.state["done"].pop(name, None)
-        if os.path.exists(os.path.join(kube.folder, "logs", name)):
-            os.remove(os.path.join(kube.folder, "logs", name))
+        if os.path.exists(kube.log_path(name)):
+            os.remove(kube.log_path(name))
 
 
 def create(kube, words, options, literals):
@@ -323,8 +314,11 @@ def execute(kube, name, argv):
     argv = [kube.here(a, pod, pod["mounts"]) for a in argv]
     # What the container would find at its own localhost.
     env = pod["env"] | {"ETCDCTL_ENDPOINTS": f"http://{kube.address(name)}:2379"}
-    if kube.run(pod, argv, env, sys.stdout).wait(60) != 0:
-        raise Refused(f"command terminated: {argv}")
+    process = kube.run(pod, argv, env, subprocess.PIPE)
+    output = b"".join(process.communicate(timeout=60)).decode()
+    if process.returncode != 0:
+        raise Refused(f"{output}command terminated: {argv}")
+    return output
 
 
 def parse(argv):
@@ -350,13 +344,12 @@ def kubectl(kube, argv):
     if verb == "apply":
         for thing in manifests(options["-f"]):
             kube.apply(thing)
-            print(f"{thing['kind'].lower()} configured")
     elif verb == "create":
         create(kube, words, options, literals)
     elif verb == "wait":
         wait(kube, chosen(kube, words, options), options["--for"])
     elif verb == "logs":
-        print(kube.log(words[0].rpartition("/")[2]), end="")
+        return kube.log(words[0].rpartition("/")[2])
     elif verb == "scale":
         ((kind, name),) = chosen(kube, words, options)
         thing = kube.find(kind, name)
@@ -365,7 +358,7 @@ def kubectl(kube, argv):
     elif verb == "rollout":
         kube.all_ready()
     elif verb == "exec":
-        execute(kube, words[0], rest)
+        return execute(kube, words[0], rest)
     elif verb == "patch":
         kube.find(*words)["data"].update(json.loads(options["-p"])["data"])
     elif verb == "delete":
@@ -375,17 +368,11 @@ def kubectl(kube, argv):
         raise Refused(f"{verb}: not here")
 
 
-def main():
-    kube = Kube(os.environ["KEDGE_KUBE"])
-    try:
-        kubectl(kube, sys.argv[1:])
-    except Refused as refused:
-        print(refused, file=sys.stderr)
-        return 1
-    finally:
-        kube.save()
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        argv = self.rfile.read(int(self.headers["Content-Length"])).decode().split("\0")[:-1]
+        try:
+            status, output = 200, kubectl(self.server.kube, argv) or ""
+        except Refused as refused:
+            status, output = 400, f"{refused}\n"
+        self.wfile.write(f"HTTP/1.0 {status}\r\n\r\n{output}".encode())
