@@ -43,7 +43,7 @@ supervise() {{
         mkdir -p -m 700 /var/lib/kedge
         NOTIFY_SOCKET=$run/nobody kedge & # the log shows when it sends READY=1
         echo $! | tee $run/pid >>{top}/servers
-        wait $! && break
+        wait $! && break # the shell writes a crash to the log, where tests/docs/run finds it
         sleep 0.3
     done
     rm $run/active
