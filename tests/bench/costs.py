@@ -10,7 +10,7 @@ import statistics
 import time
 
 import users
-from server import BIN, Cluster, Server, load, load_begin, load_end
+from server import BIN, MeasuredCluster, Server, load, load_begin, load_end
 
 SLICE_S = 0.025
 PAIR_S = 1.5  # of both together; there are as many in a round as --seconds says
@@ -98,7 +98,7 @@ def round_of_cost(row, figures, folder, seconds):
         data = os.path.join(folder, row + "-" + side)
         os.mkdir(data)
         place, flags = os.path.join(data, "member"), ["--bcrypt-cost=4", *flags_of(row, side, data)]
-        server = (Cluster("kedge", place, flags=flags) if COSTS[row].get("members") == 3 else
+        server = (MeasuredCluster("kedge", place, flags=flags) if COSTS[row].get("members") == 3 else
                   Server("kedge", place, program=program_of(row, side), flags=flags))
         os.sched_setaffinity(0, cores[1:] or cores)
         load(server, "fill", keys=10000, total=10000)
@@ -110,7 +110,7 @@ def round_of_cost(row, figures, folder, seconds):
         figures.add(row, "kedge", percent(*in_turn(sides[::order], call)[::order]))
     os.sched_setaffinity(0, cores)
     for server, _ in sides:
-        server.stop()
+        server.close()
     for side in ("without", "with"):
         shutil.rmtree(os.path.join(folder, row + "-" + side))
 

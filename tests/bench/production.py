@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from server import LIBC, PROGRAMS, Server, certificates, fail, free_port, tool
+from server import LIBC, MeasuredCluster, Server, certificates, fail, tool
 
 
 def authority_in(directory: str) -> certificates.Authority:
@@ -52,51 +52,30 @@ def metric(member: Server, *names: str) -> float:
     return sum(float(line.split()[-1]) for line in lines if line.partition(" ")[0].partition("{")[0] in names)
 
 
-class Members:
-    """Three members that can be killed and started again without losing count of what they have used."""
+class ProductionCluster(MeasuredCluster):
+    """Also counts what threads that have exited, and members that were killed, have used."""
 
-    def __init__(self, kind: str, directory: str, authority: certificates.Authority, flags: list[str],
-                 program: str | None = None, ports: list[list[int]] | None = None) -> None:
-        self.kind, self.directory, self.authority, self.flags = kind, directory, authority, flags
-        self.program = [program or PROGRAMS[kind]]
-        self.ports = ports or [[free_port(), free_port()] for _ in range(3)]
-        self.used_by_dead = (0.0, 0)
-        self.running = {i: self.start(i) for i in range(3)}
-        for member in self.running.values():
-            member.wait_ready()
-
-    def start(self, i: int) -> Server:
-        initial = ",".join(f"m{n}=https://127.0.0.1:{peer}" for n, (_, peer) in enumerate(self.ports))
-        directory = os.path.join(self.directory, f"m{i}")
-        return Server(self.kind, directory, f"m{i}", self.ports[i], initial, self.flags, self.authority, self.program)
-
-    @property
-    def members(self) -> list[Server]:
-        return list(self.running.values())
+    used_by_dead = (0.0, 0)
 
     def cpu_s(self) -> float:
         return self.used()[0]
 
     def kedgectl(self, *only: Server) -> list[str]:
         endpoints = ",".join(f"https://{member.endpoint}" for member in only or self.members)
-        return [tool("kedge", "ctl"), f"--endpoints={endpoints}", *certificates.client_flags(self.authority), "-w", "json"]
+        return [tool("kedge", "ctl"), f"--endpoints={endpoints}", *self.identity, "-w", "json"]
 
-    def leader(self) -> int | None:
-        return next((i for i, member in self.running.items() if metric(member, "etcd_server_is_leader")), None)
+    def leader_index(self) -> int | None:
+        """Unlike leader(), this does not wait, and sends no request that an overloaded member would queue."""
+        return next((self.members.index(member) for member in self.running() if metric(member, "etcd_server_is_leader")), None)
 
     def used(self) -> tuple[float, int]:
-        parts = [self.used_by_dead, *map(usage, self.running.values())]
+        parts = [self.used_by_dead, *map(usage, self.running())]
         return sum(cpu for cpu, _ in parts), sum(disk for _, disk in parts)
 
-    def kill(self, i: int) -> None:
-        member = self.running.pop(i)
-        cpu, disk = usage(member)
-        self.used_by_dead = (self.used_by_dead[0] + cpu, self.used_by_dead[1] + disk)
-        member.kill()
-
-    def close(self) -> None:
-        for member in self.running.values():
-            member.kill()
+    def kill(self, *members: Server) -> None:
+        for cpu, disk in map(usage, members or self.running()):
+            self.used_by_dead = (self.used_by_dead[0] + cpu, self.used_by_dead[1] + disk)
+        super().kill(*members)
 
 
 class Backup:
@@ -113,6 +92,7 @@ class Backup:
     def wait(self) -> None:
         errors = self.process.stderr.read() if self.process.stderr else ""
         _, status, usage = os.wait4(self.process.pid, 0)
+        self.process.returncode = os.waitstatus_to_exitcode(status)  # for the crash check
         self.cpu_seconds = usage.ru_utime + usage.ru_stime
         failure = {"backup_error": f"the backup failed: {errors.strip()[-200:]}"}
         self.figures = failure if status != 0 else {"backup_seconds": time.monotonic() - self.begun}

@@ -15,8 +15,8 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "tests"))
 from harness import certificates
+from harness.cluster import Cluster
 from harness.member import Member
-from harness.ports import free_port
 
 BIN = os.path.join(ROOT, os.environ.get("KEDGE_BIN", "build"))
 LOAD = os.path.join(BIN, "bench", "load")
@@ -41,29 +41,30 @@ def tool(kind, name):
 
 
 class Server(Member):
-    """A member on loopback: of its own cluster, or of one of several (`initial`). Its process runs when constructed;
-    wait_ready: it serves."""
+    """A member on loopback. It serves when constructed, unless it is not `alone`: then its cluster starts it."""
 
-    def __init__(self, kind, folder, name="m", ports=None, initial=None, flags=(), authority=None, program=None):
+    def __init__(self, kind, folder, name="m", ports=None, alone=True, flags=(), authority=None, program=None):
         """program: another one than PROGRAMS has, after the command that starts it.
         authority: it speaks TLS, with certificates of it on both sides."""
         *under, program = program or [PROGRAMS[kind]]
         super().__init__("--log-level=" + ("info" if kind == "kedge" else "warn"), *flags,
                          *(certificates.server_flags(authority) if authority else ()),
                          program=program, name=name, scheme="https" if authority else "http", data=folder, ports=ports)
-        self.kind, self.authority, self.initial = kind, authority, initial or self.initial
+        self.kind, self.authority = kind, authority
         self.under = ["setpriv", "--pdeathsig=KILL", *under]  # as end_with_parent
-        self.begun = time.monotonic()
-        self.begin()
-        if initial is None:
-            self.wait_ready()
+        if alone:
+            self.start(math.inf)
 
     @property
     def members(self):
         return [self]
 
-    def wait_ready(self):
-        super().wait_ready(math.inf, pause=0.002)
+    def begin(self):
+        self.begun = time.monotonic()
+        super().begin()
+
+    def wait_ready(self, wait):
+        super().wait_ready(wait, pause=0.002)
         self.start_s = time.monotonic() - self.begun
 
     def post(self, path, body):
@@ -90,47 +91,22 @@ class Server(Member):
         super().stop(wait=None)  # a large member takes long to save its index cache
 
 
-class Cluster:
-    """Several members that are one cluster; what is asked of it is asked of all, and CPU is that of all."""
+class MeasuredCluster(Cluster):
+    """Three Servers, which serve when constructed. CPU is that of all."""
 
-    def __init__(self, kind, folder, size=3, flags=(), authority=None):
-        self.kind, self.authority = kind, authority
-        os.mkdir(folder)
-        ports = [(free_port(), free_port()) for _ in range(size)]
-        initial = ",".join("m%d=%s://127.0.0.1:%d" % (i, "https" if authority else "http", peer) for i, (_, peer) in enumerate(ports))
-        self.members = [Server(kind, os.path.join(folder, "m%d" % i), "m%d" % i, pair, initial, [f.replace("{name}", "m%d" % i) for f in flags],
-                               authority) for i, pair in enumerate(ports)]
-        for member in self.members:
-            member.wait_ready()
-
-    @property
-    def endpoint(self):
-        return self.members[0].endpoint
+    def __init__(self, kind, folder, authority=None, flags=(), program=None, ports=(None,) * 3):
+        self.kind, self.folder, self.authority = kind, folder, authority
+        os.makedirs(folder, exist_ok=True)
+        super().__init__(identity=certificates.client_flags(authority) if authority else (), members=[
+            Server(kind, os.path.join(folder, name), name, pair, False, [f.replace("{name}", name) for f in flags], authority,
+                   program and [program]) for name, pair in zip(("m0", "m1", "m2"), ports)])
+        self.start(wait=math.inf)
 
     def post(self, path, body):
         return self.members[0].post(path, body)
 
-    def leader(self):
-        """The member that takes itself for the leader."""
-        while True:
-            for member in self.members:
-                status = member.post("/v3/maintenance/status", {})
-                if status.get("leader") == status["header"]["member_id"]:
-                    return member
-            time.sleep(0.05)
-
     def cpu_s(self):
         return sum(member.cpu_s() for member in self.members)
-
-    def stop(self):
-        for member in self.members:
-            member.process.terminate()
-        for member in self.members:
-            member.process.wait()
-
-    def kill(self):
-        for member in self.members:
-            member.kill()
 
 
 def endpoints(server, members):

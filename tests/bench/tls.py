@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 import time
 
-from server import LOAD, Cluster, Server, certificates, end_with_parent, endpoints, load
+from server import LOAD, MeasuredCluster, Server, certificates, end_with_parent, endpoints, load
 
 QUARTER, EIGHTH = ("ratio", 1 / 4), ("ratio", 1 / 8)
 ROWS = [
@@ -101,7 +101,7 @@ def one_member_of_small_keys(kind, figures, folder, authority, clients):
 
 def three_members(kind, figures, folder, authority, seconds):
     data = os.path.join(folder, "tls-cluster-" + kind)
-    cluster = Cluster(kind, data, authority=authority)
+    cluster = MeasuredCluster(kind, data, authority=authority)
     load(cluster, "fill", keys=10000, total=100, batch=100, connections=10, clients=20)
     figures.add("tls-cluster-put", kind, load(cluster, "put", seconds=seconds)["cpu_us"])
     figures.add("tls-cluster-range", kind, load(cluster, "get", seconds=seconds)["cpu_us"])

@@ -5,7 +5,7 @@ import time
 
 from lab import Others, load, turns
 from harness.clients.metrics_page import metric
-from server import Cluster
+from server import MeasuredCluster
 
 USUAL, UNIT = 20000, "leases"
 GRANTED_A_SECOND = 25000  # at least: none may end before the leader is killed
@@ -18,7 +18,7 @@ def ended(member):
 
 def measure(kind, folder, size):
     ttl_s = max(30, size // GRANTED_A_SECOND)
-    cluster = Cluster(kind, os.path.join(folder, "cluster"))
+    cluster = MeasuredCluster(kind, os.path.join(folder, "cluster"))
     leader = cluster.leader()
     load(cluster, "lease", at=leader, total=size, ttl=ttl_s)
     for member in cluster.members if kind == "kedge" else ():
@@ -41,4 +41,4 @@ def measure(kind, folder, size):
     yield "others, 99 % below", "ms", others.p99_ms, 50
     if kind == "kedge":
         yield from turns(next_one)
-    cluster.stop()
+    cluster.close()
