@@ -3,9 +3,8 @@
 import os
 import shutil
 import subprocess
+import sys
 import tempfile
-
-from harness import tally
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 UNSHARE = ["unshare", "--mount", "--propagation", "private"]  # no mount outlives its command
@@ -21,14 +20,14 @@ def run(argv, **options):
 
 def require_root():
     if subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode != 0:
-        tally.skip_all("needs root and mount namespaces")
+        sys.exit("needs root and mount namespaces")
 
 
 def mirror():
     for line in run(["apt-get", "indextargets", "--format", "$(REPO_URI) $(RELEASE) $(COMPONENT)", "Created-By: Packages"]).splitlines():
         if line.split()[1:] == ["bookworm", "main"]:
             return line.split()[0]
-    raise tally.Skipped("apt's sources name no mirror of bookworm")
+    sys.exit("apt's sources name no mirror of bookworm")
 
 
 class DebianRoot:

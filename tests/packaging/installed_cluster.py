@@ -4,7 +4,7 @@ import contextlib
 
 from debian_root import run
 
-from harness import control_plane, programs, tally
+from harness import control_plane, programs
 from harness.cluster import Cluster
 from harness.tally import check, check_equal, wait_for
 
@@ -30,9 +30,7 @@ def check_cluster(wrapper, directory, *, apiserver=True):
         check_equal("members", ctl(first, "member", "list").count(", started, "), 3)
         check_equal("put", ctl(first, "put", "a", "installed"), "OK\n")
         keys, plane = ["a"], None
-        if apiserver and not programs.is_there(control_plane.APISERVER):
-            tally.skip("kube-apiserver is not built: tests/interop/build.sh kubernetes")
-        elif apiserver:
+        if apiserver and programs.is_there(control_plane.APISERVER):
             plane = stack.enter_context(contextlib.closing(control_plane.ControlPlane(cluster))).start_server(300)
             create_and_read(plane, "before")
             keys.append("/registry/configmaps/default/before")

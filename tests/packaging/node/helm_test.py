@@ -1,7 +1,4 @@
-#!/usr/bin/python3
 """The Helm chart and the plain manifests on a real kubelet, with the commands of their guides, while a client writes.
-
-Usage: helm_test.py [SCENARIO...]
 
 Each group in GROUPS has a restricted namespace. Its first scenario creates the cluster, so it runs with any other of the group.
 tests/e2e/kubernetes/helm_test.py covers failed restores, reinstalls and buckets, because their many restarts are too slow under emulation.
@@ -10,21 +7,21 @@ tests/e2e/kubernetes/helm_test.py covers failed restores, reinstalls and buckets
 import base64
 import contextlib
 import json
-import sys
 
+import argo
 import node
+import pytest
 import yaml
 from tenant import Tenant
 from worker_node import WorkerCluster
-
-# isort: split
-import argo
 
 from harness import tally
 from harness.certificates import Authority
 from harness.control_plane import Refused
 from harness.subjects.chart import HELM
 from harness.tally import check, check_equal
+
+pytestmark = [*node.marks("kedge.tar"), pytest.mark.skipif(not HELM, reason="no helm: ./bootstrap helm")]
 
 CHART = "deploy/helm/kedge"
 IMAGE = "image.repository=registry.example.com/kedge,image.tag=latest"
@@ -271,7 +268,6 @@ def argo_cluster_bootstraps_only_once(t):
 def kustomize_forms_a_cluster(t):
     guide(t, "helm-kustomize")
     t.start_writer()
-    t.check_cluster()
 
 
 def plain_manifests_form_a_cluster(t):
@@ -288,10 +284,6 @@ def plain_manifests_form_a_cluster(t):
     t.sh(blocks("kubernetes.md", "kubernetes").partition("kubectl exec kedge-0 -- kedgectl member replace")[0])
     t.start_writer()
     t.check_cluster()
-
-
-def plain_manifests_wait_with_a_member_down(t):
-    drain_and_restart_wait_with_a_member_down(t)
 
 
 def cron_job_takes_a_backup_that_restores(t):
@@ -313,8 +305,8 @@ GROUPS = {
               upgrade_and_rollback_refuse_with_a_member_down, drain_and_restart_wait_with_a_member_down, drain_evicts_one_member,
               a_lagging_member_holds_up_restarts, lost_volume, scale_up_and_down, unsafe_values_are_refused, backup_and_restore],
     "argo": [argo_sync_forms_a_cluster, second_argo_sync_changes_nothing, argo_cluster_bootstraps_only_once],
-    "plain": [plain_manifests_form_a_cluster, plain_manifests_wait_with_a_member_down, cron_job_takes_a_backup_that_restores],
-    "kustomize": [kustomize_forms_a_cluster],
+    "plain": [plain_manifests_form_a_cluster, drain_and_restart_wait_with_a_member_down, cron_job_takes_a_backup_that_restores],
+    "kustomize": [kustomize_forms_a_cluster, Tenant.check_cluster],
 }
 
 
@@ -326,23 +318,21 @@ def prepare(cluster):
     cluster.add_volumes(2, "50Gi", "ReadWriteMany")
 
 
-def main():
-    known = [scenario.__name__ for group in GROUPS.values() for scenario in group]
-    names = set(sys.argv[1:] or known)
-    if not names <= set(known):
-        sys.exit(f"unknown scenario {min(names - set(known))}; choose from:\n" + "\n".join(known))
-    if not HELM or not all((node.BUILT / name).exists() for name in ("disk", "kedge.tar")):
-        tally.skip_all("needs ./bootstrap helm and tests/packaging/node/build machine images")
-    node.isolate()
+@pytest.fixture(scope="module")
+def cluster():
     with contextlib.closing(WorkerCluster()) as cluster:
         cluster.start()
         prepare(cluster)
-        for namespace, group in GROUPS.items():
-            if any(scenario.__name__ in names for scenario in group):
-                with contextlib.closing(Tenant(cluster, namespace)) as t:
-                    tally.in_turn([group[0], *(scenario for scenario in group[1:] if scenario.__name__ in names)], t, state=t.state)
-    tally.end()
+        yield cluster
 
 
-if __name__ == "__main__":
-    main()
+@pytest.fixture(scope="module")
+def t(request, cluster):
+    with contextlib.closing(Tenant(cluster, request.param)) as t:
+        tally.run_steps(GROUPS[t.namespace][:1], t, state=t.state)
+        yield t
+
+
+@pytest.mark.parametrize("t, scenario", [(name, one) for name, group in GROUPS.items() for one in group[1:]], indirect=["t"], scope="module")
+def test_on_a_kubelet(t, scenario):
+    tally.run_steps([scenario], t, state=t.state)

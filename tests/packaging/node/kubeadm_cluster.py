@@ -15,7 +15,6 @@ from types import SimpleNamespace
 import yaml
 from node import HOST, PROGRAMS, QUIET_KUBELET, ROOT, Node, run
 
-# isort: split
 from harness import control_plane, versitygw
 from harness.fakes import buckets
 from harness.tally import check, wait_for
@@ -122,6 +121,7 @@ class Cluster:
     def close(self):
         if self.writer:
             self.writer.stopping.set()
+            self.writer.join()
         self.bucket.close()
         self.plane.close()
         for node in self.nodes:

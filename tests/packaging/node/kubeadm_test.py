@@ -1,21 +1,19 @@
-#!/usr/bin/python3
-"""Follows docs/guides/kubeadm.md on three emulated nodes, while a client writes through kube-apiserver.
+"""Follows docs/guides/kubeadm.md on three emulated nodes, while a client writes through kube-apiserver."""
 
-Usage: tests/packaging/node/kubeadm_test.py [move] [new]    the life of a cluster that starts on etcd; a new cluster; by default both
-"""
-
+import contextlib
 import json
 import re
 import subprocess
-import sys
 import time
 
+import pytest
 from kubeadm_cluster import WRITES, Cluster, Guide
-from node import isolate, run
+from node import marks, run
 
-# isort: split
 from harness import tally
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = marks("kedge-etcd.tar", "upstream-etcd.tar")
 
 UPSTREAM = {"etcd": {"local": {"imageRepository": "upstream.example.org", "imageTag": "3.6.16-0"}}}
 METRICS = "curl -s http://127.0.0.1:2381/metrics"
@@ -168,24 +166,17 @@ def create_on_kedge(cluster):
     verify(cluster, "kedge", "kedge", "kedge")
 
 
-SEQUENCES = {"move": [create_on_etcd, move_to_kedge, upgrade_and_schedule_backups, lose_a_disk_then_reset_and_join,
-                      renew_the_certificates, restore_after_a_mistake, roll_back_to_etcd],
-             "new": [create_on_kedge]}
+@pytest.fixture
+def cluster():
+    with contextlib.closing(Cluster(Guide())) as cluster:
+        yield cluster
 
 
-def main():
-    isolate()
-    guide = Guide()
-    for name in sys.argv[1:] or SEQUENCES:
-        cluster = Cluster(guide)
-        try:
-            tally.in_turn(SEQUENCES[name], cluster, state=cluster.last_words)
-        finally:
-            cluster.close()
-        if name == "move" and not tally.failed:
-            tally.equal("blocks of the guide that did not run", guide.unused, set())
-    tally.end()
+def test_a_cluster_that_starts_on_etcd(cluster):
+    tally.run_steps([create_on_etcd, move_to_kedge, upgrade_and_schedule_backups, lose_a_disk_then_reset_and_join,
+                     renew_the_certificates, restore_after_a_mistake, roll_back_to_etcd], cluster, state=cluster.last_words)
+    tally.equal("blocks of the guide that did not run", cluster.guide.unused, set())
 
 
-if __name__ == "__main__":
-    main()
+def test_a_new_cluster(cluster):
+    tally.run_steps([create_on_kedge], cluster, state=cluster.last_words)

@@ -5,19 +5,20 @@ share a bridge in a network namespace without a route out. The test has the addr
 """
 
 import base64
+import functools
 import os
 import shlex
 import shutil
 import subprocess
-import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests"))
-from harness import tally
+import pytest
 
+from harness import programs, tally
+
+ROOT = Path(programs.ROOT)
 BUILT = ROOT / "build/node"
 PROGRAMS = BUILT / "kubernetes/bin"
 HOST = "10.0.0.254"
@@ -44,20 +45,24 @@ def spawn(*argv, **how):
     return SPAWNER.submit(subprocess.Popen, ["setpriv", "--pdeathsig", "KILL", *argv], stdin=subprocess.DEVNULL, **how).result()
 
 
-def isolate():
-    """Continues in network and mount namespaces of its own."""
-    if not os.environ.get("KEDGE_NODE_ISOLATED"):
-        unshare = ["unshare", "--net", "--mount", "--propagation", "private"]
-        if subprocess.run([*unshare, "true"], capture_output=True, check=False).returncode != 0:
-            tally.skip_all("needs root and namespaces")
-        os.execvpe(unshare[0], [*unshare, sys.executable, *sys.argv], os.environ | {"KEDGE_NODE_ISOLATED": "1"})
-    run("ip", "-batch", "-", stdin=f"link set lo up\nlink add lan type bridge\naddress add {HOST}/24 dev lan\nlink set lan up\n".encode())
+def marks(*files):
+    """The markers of a test that needs these files from tests/packaging/node/build."""
+    missing = [name for name in ("disk", *files) if not (BUILT / name).exists()]
+    return [pytest.mark.own_suite("it emulates machines"), pytest.mark.root, pytest.mark.isolated, pytest.mark.timeout(3 * 3600),
+            pytest.mark.skipif(bool(missing), reason=f"tests/packaging/node/build has not built {', '.join(missing)}")]
+
+
+@functools.cache
+def create_bridge():
+    tally.check(os.environ.get("KEDGE_TEST_ISOLATED"), "the test lacks the marker isolated")
+    run("ip", "-batch", "-", stdin=f"link add lan type bridge\naddress add {HOST}/24 dev lan\nlink set lan up\n".encode())
 
 
 class Node:
     """A machine at 10.0.0.NUMBER. Its disk is a copy that lasts until close()."""
 
     def __init__(self, name, number, cpus=1, memory_mb=2048):
+        create_bridge()
         self.name, self.number, self.address = name, number, f"10.0.0.{number}"
         self.cpus, self.memory_mb = cpus, memory_mb
         self.directory = Path(tempfile.mkdtemp(prefix="kedge-node.", dir="/var/tmp"))

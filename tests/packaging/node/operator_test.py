@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The official etcd-operator, unmodified, scales a kedge cluster on a real kubelet and switches it to etcd and back.
 
 ETCD_OPERATOR names the operator's program, and ETCD_OPERATOR_CRD the file that defines EtcdCluster. The operator runs beside the test.
@@ -10,13 +9,15 @@ import os
 import re
 
 import node
+import pytest
 import yaml
 from tenant import Tenant
 from worker_node import WorkerCluster
 
-# isort: split
 from harness import tally
 from harness.tally import check_equal
+
+pytestmark = node.marks("kedge-etcd.tar", "current-etcd.tar")
 
 EMULATION = ["--heartbeat-interval=1000", "--election-timeout=10000"]
 KEDGE = {"imageRegistry": "registry.example.org/etcd", "etcdOptions": [*EMULATION, "--etcd-readable=always"]}
@@ -81,11 +82,10 @@ def switch_to_kedge(t):
     print(f"{len(t.writer.acknowledged)} writes, none lost", flush=True)
 
 
-def main():
+def test_the_operator_scales_and_switches_a_cluster():
     operator, definition = os.environ.get("ETCD_OPERATOR"), os.environ.get("ETCD_OPERATOR_CRD")
-    if not operator or not definition or not (node.BUILT / "current-etcd.tar").exists():
-        tally.skip_all("needs ETCD_OPERATOR, ETCD_OPERATOR_CRD and tests/packaging/node/build machine images upstream")
-    node.isolate()
+    if not operator or not definition:
+        pytest.skip("needs ETCD_OPERATOR and ETCD_OPERATOR_CRD")
     with contextlib.closing(WorkerCluster()) as cluster:
         cluster.start()
         for archive in ("kedge-etcd.tar", "current-etcd.tar"):
@@ -98,10 +98,5 @@ def main():
             with open(cluster.path("etcd-operator.log"), "ab") as log:
                 cluster.processes["etcd-operator"] = node.spawn(operator, f"--kubeconfig={cluster.kubeconfig}",
                                                                 "--health-probe-bind-address=0", stdout=log, stderr=log)
-            tally.in_turn([create, grow_to_three, grow_to_five, upgrade_and_shrink_to_three, shrink_to_one, switch_to_etcd, switch_to_kedge],
-                          t, state=lambda: t.state() + cluster.last_words())
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()
+            tally.run_steps([create, grow_to_three, grow_to_five, upgrade_and_shrink_to_three, shrink_to_one, switch_to_etcd, switch_to_kedge],
+                            t, state=t.state)

@@ -1,42 +1,18 @@
-#!/usr/bin/python3
 """The Debian package under a real systemd: it installs, upgrades and removes its service as Debian's policy requires."""
 
-import os
-import re
-import shutil
-import sys
-from pathlib import Path
+import contextlib
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
-from node import ROOT, Node, isolate, run
+import pytest
+from node import BUILT, Node, marks
 
-from harness import tally
 from harness.tally import check, check_equal
 
-PACKAGES = ROOT / "build/package-test"
-# Its scripts call systemctl directly, as those of all packages before it do.
-EARLIER_RELEASE = "106698b3"
+pytestmark = marks("packages/earlier.deb")
+
+PACKAGES = BUILT / "packages"
 LINK = "/etc/systemd/system/multi-user.target.wants/kedge.service"
 POLICY = "/usr/sbin/policy-rc.d"
 WARNING = "the member is not ready"
-
-
-def build_packages():
-    """Makes current.deb and earlier.deb, which differ in their scripts, and downloads what they depend on."""
-    run("make", "-s", "deb", cwd=ROOT, timeout=3600)
-    package = max((ROOT / "build").glob("kedge_*.deb"), key=os.path.getmtime)
-    shutil.rmtree(PACKAGES, ignore_errors=True)
-    (PACKAGES / "depends").mkdir(parents=True)
-    run("apt-get", "download", *re.findall(r"(?:^|, )([^ ,\n]+)", run("dpkg-deb", "-f", package, "Depends")), cwd=PACKAGES / "depends")
-    root = PACKAGES / "root"
-    run("dpkg-deb", "-R", package, root)
-    # An emulated CPU is slow to decompress.
-    run("dpkg-deb", "-Znone", "-b", root, PACKAGES / "current.deb")
-    for name in ("postinst", "prerm", "postrm"):
-        (root / "DEBIAN" / name).write_text(run("git", "show", f"{EARLIER_RELEASE}:deploy/debian/{name}", cwd=ROOT))
-    run("sed", "-i", "s/^Version: .*/Version: 0/", root / "DEBIAN/control")
-    run("dpkg-deb", "-Znone", "-b", root, PACKAGES / "earlier.deb")
-    shutil.rmtree(root)
 
 
 def install(node, package="current"):
@@ -61,9 +37,23 @@ def kedgectl(node, words):
     return node.run(f"kedgectl --dial-timeout=60s --command-timeout=60s {words}")
 
 
-def reset(node):
-    node.run(f"""rm -rf {POLICY} /etc/systemd/system/kedge.service*; systemctl daemon-reload; systemctl stop kedge || true
-                 dpkg --purge kedge; rm -rf /var/lib/kedge {LINK}""")
+@pytest.fixture(scope="module")
+def machine():
+    with contextlib.closing(Node("debian", 1, memory_mb=1024)) as node:
+        node.power_on()
+        node.wait()
+        node.run("systemctl disable --now containerd")
+        for package in PACKAGES.rglob("*.deb"):
+            node.write(f"/root/{package.relative_to(PACKAGES)}", package.read_bytes())
+        node.run("cd /root/depends; for file in *.deb; do dpkg -s ${file%%_*} || dpkg -i $file; done")
+        yield node
+
+
+@pytest.fixture
+def node(machine):
+    yield machine
+    machine.run(f"""rm -rf {POLICY} /etc/systemd/system/kedge.service*; systemctl daemon-reload; systemctl stop kedge || true
+                    dpkg --purge kedge; rm -rf /var/lib/kedge {LINK}""")
 
 
 def test_install_upgrade_remove_and_purge(node):
@@ -136,26 +126,3 @@ def test_an_upgrade_without_a_quorum_succeeds_and_warns(node):
     node.run("systemctl daemon-reload; systemctl start --no-block kedge")
     check(WARNING in install(node), "no warning")
     check_equal("systemd keeps trying", show(node, "ActiveState"), "activating")
-
-
-def main():
-    if not os.environ.get("KEDGE_NODE_ISOLATED"):
-        build_packages()
-    isolate()
-    node = Node("debian", 1, memory_mb=1024)
-    try:
-        node.power_on()
-        node.wait()
-        node.run("systemctl disable --now containerd")
-        for package in PACKAGES.rglob("*.deb"):
-            node.write(f"/root/{package.relative_to(PACKAGES)}", package.read_bytes())
-        node.run("cd /root/depends; for file in *.deb; do dpkg -s ${file%%_*} || dpkg -i $file; done")
-        for test in tally.scenarios(globals()):
-            tally.scenario(test, node)
-            reset(node)
-    finally:
-        node.close()
-    tally.end()
-
-
-main()

@@ -8,10 +8,8 @@ import threading
 from pathlib import Path
 from types import SimpleNamespace
 
-from node import PROGRAMS, ROOT, run
-
-# isort: split
 import grpc
+from node import PROGRAMS, ROOT, run
 
 from harness import programs
 from harness.cluster import Stubs

@@ -1,4 +1,4 @@
-"""A Kubernetes cluster whose only worker is an emulated node. Call node.isolate() first.
+"""A Kubernetes cluster whose only worker is an emulated node.
 
 Emulation is slow, so the node runs only the kubelet, kube-proxy and the pods. The control plane and CoreDNS run next to the test,
 which can reach pods and Services by their DNS names.
@@ -9,7 +9,6 @@ from pathlib import Path
 
 from node import HOST, PROGRAMS, QUIET_KUBELET, Node, run, spawn
 
-# isort: split
 from harness.cluster import Cluster
 from harness.control_plane import ControlPlane
 from harness.tally import wait_for
