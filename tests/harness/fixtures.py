@@ -4,6 +4,7 @@ import tempfile
 
 import pytest
 
+from harness.certificates import Authority
 from harness.cluster import Cluster, Stubs
 from harness.fakes import buckets
 from harness.member import Member
@@ -40,6 +41,15 @@ def cluster(request):
 def program(request):
     """Runs the test once with each server."""
     return request.param
+
+
+@pytest.fixture
+def authority():
+    """A CA that has signed the certificates "server" and "client"."""
+    authority = Authority(tempfile.mkdtemp())
+    authority.sign("server")
+    authority.sign("client")
+    return authority
 
 
 @pytest.fixture

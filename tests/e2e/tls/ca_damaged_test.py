@@ -3,14 +3,16 @@
 import http.client
 import os
 import ssl
-import tempfile
 from pathlib import Path
 
-from harness import tally
+import pytest
+
 from harness.certificates import Authority, server_flags
 from harness.log import Log
 from harness.member import Member
 from harness.tally import check_equal, wait_for
+
+pytestmark = pytest.mark.quick
 
 
 def replace(path, text):
@@ -36,23 +38,19 @@ def test_only_an_intact_ca_file_closes_connections(directory):
     new.sign("server")
     context = ssl.create_default_context(cafile=new.certificate)
     context.load_cert_chain(*old.sign("client"))
-    with Member(*server_flags(new), f"--trusted-ca-file={trusted}", scheme="https") as member:
-        def load(text, message):
-            """A request for the status makes the member check its files without waiting for its timer."""
-            log = Log(member)
-            replace(trusted, text)
-            wait_for(message, lambda: member.get("/status") and log.lines(message), pause=0.1)
+    member = Member(*server_flags(new), f"--trusted-ca-file={trusted}", scheme="https")
 
-        connection = http.client.HTTPSConnection("127.0.0.1", member.start().port, context=context, timeout=60)
-        check_equal("the response at first", status_of_version(connection), 200)
-        for _ in range(2):  # the second reload starts after the first has had its effect
-            load(new_text + old_text[:-100], "ignored a damaged PEM block")
-        check_equal("the response with a truncated CA file", status_of_version(connection), 200)
-        load(new_text, "closed connections whose CA is no longer trusted")
-        check_equal("what the client of a removed CA reads", connection.sock.recv(1), b"")
-        connection.close()
+    def load(text, message):
+        """A request for the status makes the member check its files without waiting for its timer."""
+        log = Log(member)
+        replace(trusted, text)
+        wait_for(message, lambda: member.get("/status") and log.lines(message), pause=0.1)
 
-
-with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as top:
-    tally.scenario(test_only_an_intact_ca_file_closes_connections, top)
-tally.end()
+    connection = http.client.HTTPSConnection("127.0.0.1", member.start().port, context=context, timeout=60)
+    check_equal("the response at first", status_of_version(connection), 200)
+    for _ in range(2):  # the second reload starts after the first has had its effect
+        load(new_text + old_text[:-100], "ignored a damaged PEM block")
+    check_equal("the response with a truncated CA file", status_of_version(connection), 200)
+    load(new_text, "closed connections whose CA is no longer trusted")
+    check_equal("what the client of a removed CA reads", connection.sock.recv(1), b"")
+    connection.close()

@@ -1,13 +1,16 @@
 """The files of each stage of kedgeutl init --rotate-ca, as openssl verifies them."""
 
 import os
-import tempfile
 from pathlib import Path
 
-from harness import tally
+import pytest
+
+from harness.ports import free_port
 from harness.programs import kedgeutl, run
 from harness.subjects.rotation import Site
 from harness.tally import check, check_equal
+
+pytestmark = pytest.mark.quick
 
 
 def verifies(ca, certificate):
@@ -36,15 +39,8 @@ def test_the_files_stay_consistent_through_renewals_repeats_and_interruptions():
     check_equal("what was set aside", sorted(os.listdir("prod/retired-1")), ["ca", "renewal-1"])
     check(not verifies("prod/members/m1/ca.crt", "client/client.crt"), "m1 trusts the old CA")
     site.init("--renew")
-    site.init("--add", "m4=127.0.0.1:4001")
+    site.init("--add", f"m4=127.0.0.1:{free_port()}")
     for certificate in ("admin/client.crt", "members/m4/member.crt", "renewal-1/members/m1/member.crt"):
         check(verifies("prod/members/m1/ca.crt", f"prod/{certificate}"), f"m1 does not trust {certificate}")
     for path in Path("prod").rglob("*.key"):
         check_equal(f"the permissions of {path}", path.stat().st_mode & 0o77, 0)
-
-
-with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as top:
-    os.chdir(top)
-    tally.scenario(test_the_files_stay_consistent_through_renewals_repeats_and_interruptions)
-    os.chdir("/")
-tally.end()

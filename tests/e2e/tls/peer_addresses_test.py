@@ -3,13 +3,16 @@ network namespace."""
 
 import json
 import subprocess
-import tempfile
 
-from harness import certificates, tally
+import pytest
+
+from harness import certificates
 from harness.fakes import dns
 from harness.member import Member
 from harness.programs import kedgectl
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = [pytest.mark.exposed, pytest.mark.isolated, pytest.mark.root]
 
 
 def member_at(authority, name, address, host):
@@ -22,48 +25,28 @@ def member_at(authority, name, address, host):
     return member
 
 
-def join(authority, first, second):
+@pytest.mark.parametrize(("address", "host"), [pytest.param("fe80::{}/64", "[fe80::{}%25lo]", id="link-local"),
+                                               pytest.param("10.213.0.{}/32", "10.213.0.{}", id="local-address")])
+def test_a_member_joins(authority, address, host):
     """Starts the first member, adds the second as a learner, and reads the first one's write from it."""
+    dns.alone()
+    first, second = (member_at(authority, f"m{n}", address.format(n), host.format(n)) for n in (1, 2))
     authority.sign("client", None)
 
     def ctl(member, *arguments):
         return kedgectl(*certificates.client_flags(authority), *arguments, endpoints=f"https://{member.endpoint}")
 
-    try:
-        first.start()
-        for command in (["put", "key", "value"], ["member", "add", second.name, "--learner", f"--peer-urls={second.peer_url}"]):
-            result = ctl(first, "--dial-timeout=60s", "--command-timeout=60s", *command)
-            check(result.status == 0, f"{command}: {result.errors}")
-        second.initial, second.state = f"{first.initial},{second.initial}", "existing"
-        second.begin()
+    first.start()
+    for command in (["put", "key", "value"], ["member", "add", second.name, "--learner", f"--peer-urls={second.peer_url}"]):
+        result = ctl(first, "--dial-timeout=60s", "--command-timeout=60s", *command)
+        check(result.status == 0, f"{command}: {result.errors}")
+    second.initial, second.state = f"{first.initial},{second.initial}", "existing"
+    second.begin()
 
-        def replicated():
-            check(second.running(), f"the new member exited:\n{second.output()}\n{first.output(5)}")
-            return ctl(second, "get", "key", "--consistency=s", "--print-value-only").out == "value\n"
+    def replicated():
+        check(second.running(), f"the new member exited:\n{second.output()}\n{first.output(5)}")
+        return ctl(second, "get", "key", "--consistency=s", "--print-value-only").out == "value\n"
 
-        wait_for("the learner has the key", replicated)
-        members = json.loads(wait_for("the member list", lambda: ctl(first, "member", "list", "-w", "json").out))["members"]
-        check_equal("the peer URLs", sorted(m["peerURLs"][0] for m in members), [first.peer_url, second.peer_url])
-    finally:
-        first.close()
-        second.close()
-
-
-def test_link_local_addresses_with_zones(authority):
-    join(authority, *(member_at(authority, f"m{n}", f"fe80::{n}/64", f"[fe80::{n}%25lo]") for n in (1, 2)))
-
-
-def test_a_joining_member_connects_from_its_local_address(authority):
-    join(authority, *(member_at(authority, f"m{n}", f"10.213.0.{n}/32", f"10.213.0.{n}") for n in (1, 2)))
-
-
-def main():
-    dns.alone()
-    for test in tally.scenarios(globals()):
-        with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-            tally.scenario(test, certificates.Authority(folder))
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()
+    wait_for("the learner has the key", replicated)
+    members = json.loads(wait_for("the member list", lambda: ctl(first, "member", "list", "-w", "json").out))["members"]
+    check_equal("the peer URLs", sorted(m["peerURLs"][0] for m in members), [first.peer_url, second.peer_url])

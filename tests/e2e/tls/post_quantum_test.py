@@ -1,22 +1,31 @@
 """With OpenSSL 3.5, members and kedgectl prefer a post-quantum key exchange, and still connect to older libraries.
 NEW_OPENSSL is a prefix with bin/openssl and lib/."""
-# Only in make prove: it needs OpenSSL 3.5
 
 import os
 import re
-import tempfile
 from pathlib import Path
 
-from harness import programs, tally
-from harness.certificates import Authority, client_flags, server_flags
+import pytest
+
+from harness import programs
+from harness.certificates import client_flags, server_flags
 from harness.cluster import Cluster
 from harness.member import Member
 from harness.ports import free_port
 from harness.tally import check, check_equal, wait_for
 
+pytestmark = pytest.mark.own_suite("it needs OpenSSL 3.5")
+
 PREFIX = os.path.abspath(os.environ.get("NEW_OPENSSL", "/usr"))
 OPENSSL, LIBRARY = f"{PREFIX}/bin/openssl", {"LD_LIBRARY_PATH": f"{PREFIX}/lib"}
 HYBRID = "X25519MLKEM768"
+
+
+@pytest.fixture
+def ca(authority):
+    if HYBRID not in programs.run(OPENSSL, "list", "-kem-algorithms").out:
+        pytest.skip("set NEW_OPENSSL to the prefix of OpenSSL 3.5 or later")
+    return authority
 
 
 def identity(ca):
@@ -30,16 +39,16 @@ def first_handshake(trace):
 
 
 def test_client_and_peer_listeners(ca):
-    with Member(*server_flags(ca), scheme="https") as member:
-        member.environment = LIBRARY
-        member.start()
-        for port in (member.port, member.peer_port):
-            connect = [OPENSSL, "s_client", "-trace", "-connect", f"127.0.0.1:{port}", *identity(ca)]
-            for groups, expected in (("DEFAULT", (HYBRID, 1)), (f"X25519:{HYBRID}", (HYBRID, 2)), ("X25519", ("ecdh_x25519", 1)),
-                                     ("SecP256r1MLKEM768", ("SecP256r1MLKEM768", 1)), ("P-256:X25519", ("secp256r1", 1))):
-                check_equal(groups, first_handshake(programs.run(*connect, "-groups", groups, errors="replace").out), expected)
-            result = programs.run(*connect, "-tls1_2", errors="replace")
-            check(result.status == 0, f"TLS 1.2: {result.errors}")
+    member = Member(*server_flags(ca), scheme="https")
+    member.environment = LIBRARY
+    member.start()
+    for port in (member.port, member.peer_port):
+        connect = [OPENSSL, "s_client", "-trace", "-connect", f"127.0.0.1:{port}", *identity(ca)]
+        for groups, expected in (("DEFAULT", (HYBRID, 1)), (f"X25519:{HYBRID}", (HYBRID, 2)), ("X25519", ("ecdh_x25519", 1)),
+                                 ("SecP256r1MLKEM768", ("SecP256r1MLKEM768", 1)), ("P-256:X25519", ("secp256r1", 1))):
+            check_equal(groups, first_handshake(programs.run(*connect, "-groups", groups, errors="replace").out), expected)
+        result = programs.run(*connect, "-tls1_2", errors="replace")
+        check(result.status == 0, f"TLS 1.2: {result.errors}")
 
 
 def check_dialer(ca, dial):
@@ -49,14 +58,12 @@ def check_dialer(ca, dial):
         with trace.open("w") as file:
             processes = [programs.begin("stdbuf", "-o0", OPENSSL, "s_server", "-www", "-trace", "-accept", address, "-groups", groups,
                                         *identity(ca), stdout=file, stderr=file)]
-        try:
-            processes.append(dial(f"https://{address}"))
-            wait_for("a handshake", lambda t=trace: b"EncryptedExtensions" in t.read_bytes(), 30)
-            check_equal(groups, first_handshake(trace.read_text(errors="replace")), (expected, 1))
-        finally:
-            for process in processes:
-                process.kill()
-                process.communicate()
+        processes.append(dial(f"https://{address}"))
+        wait_for("a handshake", lambda t=trace: b"EncryptedExtensions" in t.read_bytes(), 30)
+        check_equal(groups, first_handshake(trace.read_text(errors="replace")), (expected, 1))
+        for process in processes:
+            process.kill()
+            process.communicate()
 
 
 def test_kedgectl(ca):
@@ -66,7 +73,7 @@ def test_kedgectl(ca):
 
 def test_a_member_that_dials_its_peer(ca):
     def dial(url):
-        member = Member(*server_flags(ca), scheme="https", data=tempfile.mkdtemp(dir=ca.folder))
+        member = Member(*server_flags(ca), scheme="https")
         member.environment, member.initial = LIBRARY, f"{member.initial},m2={url}"
         member.begin()
         return member.process
@@ -75,18 +82,8 @@ def test_a_member_that_dials_its_peer(ca):
 
 def test_a_cluster_with_both_libraries(ca):
     flags = client_flags(ca, "server")
-    with Cluster(3, *server_flags(ca), scheme="https", identity=flags) as cluster:
-        for member in cluster.members[1:]:
-            member.environment = LIBRARY
-        for member in cluster.start().members:
-            check_equal(member.name, programs.kedgectl(*flags, "put", "k", "v", endpoints=f"https://{member.endpoint}").out, "OK\n")
-
-
-if HYBRID not in programs.run(OPENSSL, "list", "-kem-algorithms").out:
-    tally.skip_all("set NEW_OPENSSL to the prefix of OpenSSL 3.5 or later")
-with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory:
-    authority = Authority(directory)
-    authority.sign("server")
-    for test in tally.scenarios(globals()):
-        tally.scenario(test, authority)
-tally.end()
+    cluster = Cluster(3, *server_flags(ca), scheme="https", identity=flags)
+    for member in cluster.members[1:]:
+        member.environment = LIBRARY
+    for member in cluster.start().members:
+        check_equal(member.name, programs.kedgectl(*flags, "put", "k", "v", endpoints=f"https://{member.endpoint}").out, "OK\n")

@@ -1,13 +1,15 @@
 """Members that come to speak TLS with each other one after the other, as docs/guides/tls.md tells it, while clients write; and members of
 etcd's among them, where it has been built."""
 
-import tempfile
-import threading
+import pytest
 
-from harness import certificates, programs, tally
+from harness import certificates, programs
 from harness.cluster import Cluster
 from harness.programs import kedgectl
-from harness.tally import check, check_equal, scenario, wait_for
+from harness.tally import check, check_equal, wait_for
+from harness.writer import Writer
+
+pytestmark = pytest.mark.exposed
 
 
 def peer_flags(authority):
@@ -26,68 +28,36 @@ def restart(cluster, member):
     cluster.leader()
 
 
-def test_from_http_to_https(folder):
-    authority = certificates.Authority(folder)
-    authority.sign("server")
-    cluster, over, results = Cluster(3).start(), threading.Event(), []
-
-    def write():
-        while not over.wait(0.05):
-            results.append(kedgectl("put", "a", str(len(results)), endpoints=cluster.endpoints))
-
-    load = threading.Thread(target=write)
-    try:
-        load.start()
-        for member in cluster.members:
-            member.flags += peer_flags(authority)
-            restart(cluster, member)
-        for member in cluster.members:
-            member.peer_url = member.peer_url.replace("http:", "https:")
-            cluster.change("update", ids(cluster)[member.name], f"--peer-urls={member.peer_url}")
-            restart(cluster, member)
-        over.set()
-        load.join()
-        failed = [result for result in results if result.status != 0]
-        check(len(results) >= 6 and not failed, f"of {len(results)} puts: {failed[:3]}")
-        urls = kedgectl("member", "list", endpoints=cluster.endpoints).out
-        check_equal("members at https", urls.count("https://"), 3)
-        cluster.same_hash()
-    except Exception:
-        print(cluster.last_words())
-        raise
-    finally:
-        over.set()
-        load.join()
-        cluster.close()
+def test_from_http_to_https(cluster, authority, stack):
+    load = stack.enter_context(Writer(lambda number: kedgectl("put", "a", str(number), endpoints=cluster.endpoints), pause=0.05))
+    for member in cluster.members:
+        member.flags += peer_flags(authority)
+        restart(cluster, member)
+    for member in cluster.members:
+        member.peer_url = member.peer_url.replace("http:", "https:")
+        cluster.change("update", ids(cluster)[member.name], f"--peer-urls={member.peer_url}")
+        restart(cluster, member)
+    load.stop()
+    results = load.acknowledged.values()
+    failed = [result for result in results if result.status != 0]
+    check(len(results) >= 6 and not failed, f"of {len(results)} puts: {failed[:3]}")
+    urls = kedgectl("member", "list", endpoints=cluster.endpoints).out
+    check_equal("members at https", urls.count("https://"), 3)
+    cluster.same_hash()
 
 
-def test_beside_etcd(folder):
-    if not programs.is_there(programs.ETCD):
-        raise tally.Skipped("etcd has not been built")
-    authority = certificates.Authority(folder)
-    authority.sign("server")
-    authority.sign("client")
+@pytest.mark.etcd
+@pytest.mark.parametrize("etcds", [1, 2])
+def test_beside_etcd(authority, etcds):
     flags = certificates.client_flags(authority)
-    for etcds in (1, 2):
-        with Cluster(3, *certificates.server_flags(authority), scheme="https") as cluster:
-            for member in cluster.members[:etcds]:
-                member.program = programs.ETCD
-            cluster.start()
-            for member in cluster.members:
-                member.kill()
-                put = [*flags, "put", "a", member.name]
-                wait_for("the others write", lambda words=put, all=cluster.endpoints: kedgectl(*words, endpoints=all).status == 0)
-                member.start()
-                own = kedgectl(*flags, "get", "a", "--print-value-only", endpoints=member.endpoint)
-                check_equal(f"what {member.name} has", own.out, f"{member.name}\n")
-
-
-def main():
-    for test in (test_from_http_to_https, test_beside_etcd):
-        with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-            scenario(test, folder)
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()
+    cluster = Cluster(3, *certificates.server_flags(authority), scheme="https")
+    for member in cluster.members[:etcds]:
+        member.program = programs.ETCD
+    cluster.start()
+    for member in cluster.members:
+        member.kill()
+        put = [*flags, "put", "a", member.name]
+        wait_for("the others write", lambda words=put, all=cluster.endpoints: kedgectl(*words, endpoints=all).status == 0)
+        member.start()
+        own = kedgectl(*flags, "get", "a", "--print-value-only", endpoints=member.endpoint)
+        check_equal(f"what {member.name} has", own.out, f"{member.name}\n")

@@ -8,10 +8,14 @@ import subprocess
 import tempfile
 import urllib.request
 
-from harness import certificates, programs, tally
+import pytest
+
+from harness import certificates, programs
 from harness.member import Member
 from harness.ports import free_port
-from harness.tally import check, check_equal, scenario, wait_for
+from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.exposed
 
 OFFERS = [("--http1.1", "1.1"), ("--http2", "2"), ("--http2-prior-knowledge", "2")]  # http/1.1 alone; both; h2 alone
 
@@ -33,7 +37,18 @@ class Curl:
         return (*told.decode().split(" ", 2), body)
 
 
-def test_pages_in_each_version(_member, curl):
+@pytest.fixture
+def member(authority, program):
+    return Member(*certificates.server_flags(authority), "--host-whitelist=only.test", program=program, scheme="https").start()
+
+
+@pytest.fixture
+def curl(member, authority):
+    return Curl(member, authority)
+
+
+@pytest.mark.quick
+def test_pages_in_each_version(curl):
     for offer, version in OFFERS:
         check_equal(f"{offer}: /health", curl("/health", offer), (version, "200", "text/plain; charset=utf-8", b'{"health":"true","reason":""}'))
         check_equal(f"{offer}: nothing", curl("/nothing", offer), (version, "404", "text/plain; charset=utf-8", b"404 page not found\n"))
@@ -43,7 +58,8 @@ def test_pages_in_each_version(_member, curl):
         check(metrics[1] == "200" and metrics[3].endswith(b"\n") and metrics[3].count(b"# TYPE") > 50, f"{offer}: {len(metrics[3])} bytes")
 
 
-def test_calls_in_json(_member, curl):
+@pytest.mark.quick
+def test_calls_in_json(curl):
     """Also one whose body and answer are larger than a stream's window."""
     for offer, _ in OFFERS:
         for size in (3, 900000):
@@ -56,7 +72,8 @@ def test_calls_in_json(_member, curl):
             check(answer["kvs"][0]["value"] == value, f"{offer}: a value of {size} is not what was put")
 
 
-def test_a_stream_goes_on_until_the_client_leaves(member, curl):
+@pytest.mark.quick
+def test_a_stream_goes_on_until_the_client_leaves(curl):
     for offer, _ in OFFERS:
         watch = curl.begin("/v3/watch", offer, "-N", "-d", '{"create_request":{"key":"dw=="}}')
         check(b'"created":true' in watch.stdout.readline(), "the watch is there")
@@ -68,54 +85,25 @@ def test_a_stream_goes_on_until_the_client_leaves(member, curl):
     check_equal("still there", curl("/health", "--http2")[1], "200")
 
 
-def test_prometheus_scrapes(member, curl):
+def test_prometheus_scrapes(member, curl, folder):
     """Debian's, as a monitoring system that has a client certificate."""
     program = shutil.which("prometheus")
     if program is None:
-        raise tally.Skipped("no prometheus")
+        pytest.skip("no prometheus")
     port, (cacert, cert, key) = free_port(), curl.arguments[5::2]
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-        config = os.path.join(folder, "prometheus.yml")
-        with open(config, "w", encoding="ascii") as file:  # which is YAML too
-            json.dump({"global": {"scrape_interval": "1s"}, "scrape_configs": [{
-                "job_name": "store", "scheme": "https", "tls_config": {"ca_file": cacert, "cert_file": cert, "key_file": key},
-                "static_configs": [{"targets": [f"127.0.0.1:{member.port}"]}]}]}, file)
-        process = programs.begin(program, f"--config.file={config}", f"--storage.tsdb.path={folder}/data",
-                                 f"--web.listen-address=127.0.0.1:{port}", stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    config = os.path.join(folder, "prometheus.yml")
+    with open(config, "w", encoding="ascii") as file:  # which is YAML too
+        json.dump({"global": {"scrape_interval": "1s"}, "scrape_configs": [{
+            "job_name": "store", "scheme": "https", "tls_config": {"ca_file": cacert, "cert_file": cert, "key_file": key},
+            "static_configs": [{"targets": [f"127.0.0.1:{member.port}"]}]}]}, file)
+    programs.begin(program, f"--config.file={config}", f"--storage.tsdb.path={folder}/data",
+                   f"--web.listen-address=127.0.0.1:{port}", stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
-        def answer():
-            try:
-                with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/query?query=etcd_server_has_leader", timeout=5) as page:
-                    return json.load(page)["data"]["result"]
-            except OSError:
-                return None
-
+    def answer():
         try:
-            check_equal("what it has", [row["value"][1] for row in wait_for("a scrape", answer, 60)], ["1"])
-        finally:
-            process.kill()
-            process.wait()
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/query?query=etcd_server_has_leader", timeout=5) as page:
+                return json.load(page)["data"]["result"]
+        except OSError:
+            return None
 
-
-def run(program):
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-        authority = certificates.Authority(folder)
-        for name in ("server", "client"):
-            authority.sign(name)
-        with Member(*certificates.server_flags(authority), "--host-whitelist=only.test", program=program, scheme="https") as member:
-            member.start()
-            for test in (test_pages_in_each_version, test_calls_in_json, test_a_stream_goes_on_until_the_client_leaves,
-                         test_prometheus_scrapes):
-                scenario(test, member, Curl(member, authority), state=member.output)
-
-
-def main():
-    run(None)
-    if programs.is_there(programs.ETCD):
-        run(programs.ETCD)
-    tally.end()
-
-
-if __name__ == "__main__":
-    os.chdir(programs.ROOT)
-    main()
+    check_equal("what it has", [row["value"][1] for row in wait_for("a scrape", answer, 60)], ["1"])

@@ -8,10 +8,14 @@ import socket
 import subprocess
 import tempfile
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
 from harness.member import Member
 from harness.ports import free_port
-from harness.tally import check, check_equal, scenario, until
+from harness.tally import check, check_equal, until
+
+pytestmark = pytest.mark.exposed
 
 UNVERIFIED = "tls: failed to verify certificate: x509: "
 TIME = "0000-00-00T00:00:00Z"
@@ -61,6 +65,25 @@ STOPPED = [
 ]
 
 
+@pytest.fixture(scope="module")
+def folder():
+    """The certificates."""
+    folder = tempfile.mkdtemp()
+    subprocess.run([os.path.join(programs.ROOT, "tests/harness/certs.sh"), folder, "--basic"], check=True)
+    return folder
+
+
+def tls_flags(folder):
+    own = [f"--{side}{flag}" for side in ("", "peer-") for flag in
+           (f"cert-file={folder}/server.crt", f"key-file={folder}/server.key", f"trusted-ca-file={folder}/ca.crt")]
+    return [*own, f"--client-crl-file={folder}/crl.der", f"--peer-crl-file={folder}/crl.der"]
+
+
+@pytest.fixture
+def member(program, folder):
+    return Member(*tls_flags(folder), program=program, scheme="https").start()
+
+
 def logged(member, port):
     """The error that the log has about who called from there."""
     with open(member.log.name, encoding="utf-8", errors="replace") as file:
@@ -69,10 +92,11 @@ def logged(member, port):
 
 
 def expect_logged(what, member, port, text):
-    until(lambda: logged(member, port) == text, 5 if text else 0.2)
+    until(lambda: logged(member, port) == text, 60 if text else 0.2)
     check_equal(f"{what}: the log", logged(member, port), text)
 
 
+@pytest.mark.quick
 def test_certificates(member, folder):
     for kind, name, statuses, text in SHOWN:
         address = f"https://127.0.0.1:{member.port if kind == 'client' else member.peer_port}/version"
@@ -88,7 +112,8 @@ def test_certificates(member, folder):
             expect_logged(what, member, port, text)
 
 
-def test_greetings(member, _folder):
+@pytest.mark.quick
+def test_greetings(member):
     for said, wanted, text in SAID:
         with socket.create_connection(("127.0.0.1", member.port), timeout=10) as link:
             port = link.getsockname()[1]
@@ -98,48 +123,23 @@ def test_greetings(member, _folder):
         expect_logged(said[:8], member, port, text)
 
 
-def test_starts_that_end(member, folder):
+@pytest.mark.quick
+def test_starts_that_end(program, folder):
     for flags, text in STOPPED:
         flags, text = [flag.replace("C/", f"{folder}/") for flag in flags], text.replace("C/", f"{folder}/")
-        with Member(*flags, program=member.program) as other:
+        with Member(*flags, program=program) as other:
             other.begin(client_scheme="https")
             status = other.process.wait(60)
             check(status == 1 and text in other.output(), f"{flags}: expected {text!r}, got status {status} and\n{other.output()}")
 
 
-def test_the_list_counts_where_http_has_a_port_of_its_own(member, folder):
+def test_the_list_counts_where_http_has_a_port_of_its_own(program, folder):
     """CVE-2026-59818"""
     http = free_port()
-    with Member(*member.flags[:8], f"--listen-client-http-urls=https://127.0.0.1:{http}", program=member.program, scheme="https") as own:
-        own.start()
-        for name, good in (("client", True), ("client-revoked", False)):
-            shown = [f"--cert={folder}/{name}.crt", f"--key={folder}/{name}.key"]
-            put = programs.kedgectl(f"--cacert={folder}/ca.crt", *shown, "--command-timeout=2s", "put", "a", "1", endpoints=own.endpoint)
-            page = programs.run("curl", "-sk", "--max-time", "10", *(word for flag in shown for word in flag.split("=")),
-                                f"https://127.0.0.1:{http}/health")
-            check_equal(f"{name}: gRPC and HTTP let in", (put.status == 0, page.status == 0), (good, good))
-
-
-def serve(program, folder):
-    own = [f"--{side}{flag}" for side in ("", "peer-") for flag in
-           (f"cert-file={folder}/server.crt", f"key-file={folder}/server.key", f"trusted-ca-file={folder}/ca.crt")]
-    with Member(*own, f"--client-crl-file={folder}/crl.der", f"--peer-crl-file={folder}/crl.der", program=program, scheme="https") as member:
-        member.start()
-        for test in (test_certificates, test_greetings, test_starts_that_end, test_the_list_counts_where_http_has_a_port_of_its_own):
-            scenario(test, member, folder, name=f"{test.__name__} of {os.path.basename(program)}", state=member.output)
-
-
-def main():
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as top:
-        folder = os.path.join(top, "certificates")
-        subprocess.run([os.path.join(programs.ROOT, "tests/harness/certs.sh"), folder], check=True, stderr=subprocess.DEVNULL)
-        for program in (programs.KEDGE, programs.ETCD):
-            if programs.is_there(program):
-                serve(program, folder)
-            else:
-                tally.skip(f"{program} has not been built")
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()
+    own = Member(*tls_flags(folder), f"--listen-client-http-urls=https://127.0.0.1:{http}", program=program, scheme="https").start()
+    for name, good in (("client", True), ("client-revoked", False)):
+        shown = [f"--cert={folder}/{name}.crt", f"--key={folder}/{name}.key"]
+        put = programs.kedgectl(f"--cacert={folder}/ca.crt", *shown, "--command-timeout=2s", "put", "a", "1", endpoints=own.endpoint)
+        page = programs.run("curl", "-sk", "--max-time", "10", *(word for flag in shown for word in flag.split("=")),
+                            f"https://127.0.0.1:{http}/health")
+        check_equal(f"{name}: gRPC and HTTP let in", (put.status == 0, page.status == 0), (good, good))

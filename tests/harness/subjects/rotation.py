@@ -1,14 +1,16 @@
 """A cluster that runs on the files of `kedgeutl init`, with a directory in place of each host, for the tests of CA rotation."""
 
 import json
+import os
 import shutil
 import ssl
-import subprocess
+import tempfile
 import urllib.request
 from pathlib import Path
 
-from harness.ports import free_port
-from harness.programs import KEDGE, KEDGECTL, begin, kedgeutl, run
+from harness.cluster import Cluster
+from harness.init_cluster import Host
+from harness.programs import KEDGECTL, kedgeutl, run
 from harness.tally import check, check_equal, wait_for
 
 CERTIFICATES = ("ca.crt", "member.crt", "member.key")
@@ -20,49 +22,35 @@ def context_of(files):
     return context
 
 
-class Site:
-    """For `with`, in an empty current directory. The operator has prod/, member NAME has NAME/, and a client has client/."""
+def identity_of(files):
+    return [f"--cacert={files}/ca.crt", f"--cert={files}/client.crt", f"--key={files}/client.key"]
 
-    def __init__(self, names=("m1", "m2", "m3")):
-        self.ports = {name: free_port() for name in names}
-        self.processes = {}
-        self.init(*(f"{name}=127.0.0.1:{port}:{free_port()}" for name, port in self.ports.items()), "--config-dir=.", "--data-dir=data")
-        for name in names:  # an election on a busy machine would fail writes, whatever the certificates are
-            with open(f"prod/members/{name}/kedge.yaml", "a") as config:
-                config.write("election-timeout: 4000\n")
+
+def address_of(host):
+    return f"{host.name}={host.endpoint}:{host.peer_port}"
+
+
+def install(host):
+    shutil.copytree(f"prod/members/{host.name}", host.name)
+    host.config = Path(host.name, "kedge.yaml").absolute()
+    with host.config.open("a") as config:  # an election on a busy machine would fail writes, whatever the certificates are
+        config.write(f"election-timeout: 4000\nlisten-metrics-urls: {host.pages}\n")
+
+
+class Site(Cluster):
+    """Changes to a new directory. There the operator has prod/, member NAME has NAME/, and a client has client/."""
+
+    def __init__(self, size=3):
+        os.chdir(top := tempfile.mkdtemp())
+        super().__init__(members=[Host(top, f"m{i + 1}") for i in range(size)], scheme="https", identity=identity_of(f"{top}/client"))
+        self.init(*map(address_of, self.members), "--config-dir=.", "--data-dir=data")
+        for host in self.members:
+            install(host)
         self.copy_to_client()
 
-    def __enter__(self):
-        try:
-            for name in self.ports:
-                shutil.copytree(f"prod/members/{name}", name)
-                self.start(name)
-            self.wait_until_ready()
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
-
-    def __exit__(self, *_):
-        for process in self.processes.values():
-            process.kill()
-            process.wait()
-
-    def start(self, name):
-        with open(f"{name}/log", "a") as log:
-            self.processes[name] = begin(KEDGE, "--config-file=kedge.yaml", cwd=name, stdout=log, stderr=subprocess.STDOUT)
-
-    def stop(self, name):
-        self.processes[name].terminate()
-        self.processes[name].wait(60)
-        del self.processes[name]
-
-    def urls(self):
-        return ",".join(f"https://127.0.0.1:{self.ports[name]}" for name in self.processes)
-
     def ctl(self, *arguments, files="prod/admin"):
-        identity = [f"--cacert={files}/ca.crt", f"--cert={files}/client.crt", f"--key={files}/client.key"]
-        return run(KEDGECTL, f"--endpoints={self.urls()}", *identity, *arguments, timeout=150)
+        urls = ",".join(f"https://{host.endpoint}" for host in self.running())
+        return run(KEDGECTL, f"--endpoints={urls}", *identity_of(files), *arguments, timeout=150)
 
     def wait_until_ready(self):
         result = self.ctl("status", "--wait", "--wait-timeout=120s")
@@ -88,7 +76,7 @@ class Site:
         return result.errors
 
     def copy_to_hosts(self, *names):
-        for name in names or self.ports:
+        for name in names or [host.name for host in self.members]:
             for file in CERTIFICATES:
                 shutil.copy(f"prod/members/{name}/{file}", name)
 
@@ -97,7 +85,7 @@ class Site:
 
     def trusted_cas(self):
         """The subjects of the CAs that the members have loaded."""
-        url = f"https://127.0.0.1:{self.ports['m1']}/status?format=json"
+        url = f"https://{self.members[0].endpoint}/status?format=json"
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context_of("prod/admin")))
         with opener.open(url, timeout=60) as page:
             members = json.load(page)["members"]
