@@ -5,18 +5,19 @@ import os
 import shutil
 import subprocess
 import tempfile
-import threading
-import time
 
-from harness import tally
-from harness.subjects.backup import backups, wait_for_first_backup
-from harness.member import Member
+import pytest
+
 from harness.clients.metrics_page import metric
-from harness.programs import KEDGE, kedgeutl, run, said
+from harness.member import Member
+from harness.programs import kedgeutl, said
+from harness.subjects.archive import KEY, PUBLIC
+from harness.subjects.backup import backups, refused_start, wait_for_first_backup
 from harness.tally import equal, expect, wait
+from harness.writer import Writer
 
-PUBLIC = "age13y7kwg67xrzpdmkxrf2ujl8skc7fajkf0csm2hkpe3an95hylcvqmprtaj"
-SECRET = "AGE-SECRET-KEY-14HLXU30J9PVPVQ8DND5WQJPE5QA63SDT6FPXRTPTVVNLPTLW5YEQWM5GC8"
+pytestmark = pytest.mark.quick
+
 OTHER = "AGE-SECRET-KEY-1KE8JEJL02X8QG46HAZK6AK20E0XLMFDKHM0RGLTFP8L8A2C2Z2ZSZZF8Z3"
 MARK = "a value that nobody may read"
 
@@ -34,15 +35,8 @@ class Eye:
     """Looks into folders all the while: whatever stands there, if only for a moment, is sealed, or a note."""
 
     def __init__(self, *folders):
-        self.folders, self.seen, self.open, self.over = folders, set(), set(), False
-        self.thread = threading.Thread(target=self.run, daemon=True)
-        self.thread.start()
-
-    def run(self):
-        while not self.over:
-            self.look_around()
-            time.sleep(0.005)
-        self.look_around()  # at what stays
+        self.folders, self.seen, self.open = folders, set(), set()
+        self.thread = Writer(lambda _: self.look_around(), pause=0.005)
 
     def look_around(self):
         for folder in self.folders:
@@ -62,51 +56,49 @@ class Eye:
             self.open.add(name)
 
     def end(self):
-        self.over = True
-        self.thread.join()
+        self.thread.stop()
+        self.look_around()  # at what stays
 
 
-def taken(folder, target):
+def taken(folder, target, stack):
     """An encrypted backup, and a plain one of the same content."""
     member = Member(f"--backup-dir={target}", f"--backup-encrypt={PUBLIC}", "--backup-compress=zstd", "--backup-log=1s")
     temporary = os.path.join(folder, "temporary")
     os.mkdir(temporary)
     member.environment = {"TMPDIR": temporary}
     eye = Eye(target, temporary)
-    try:
-        member.start()
-        for i in range(30):
-            said(member, "put", f"/registry/secrets/{i % 7}", f"{MARK} {i}")
-        wait_for_first_backup(member)
-        out = said(member, "backup", "now")
-        note = backups(target)[-1]
-        expect("it is named for what it is", note["name"].endswith(".db.zst.age") and note["name"] in out, note)
-        expect("the list says for whom", PUBLIC[:16] in said(member, "backup", "list"))
-        out = said(member, "backup", "verify")
-        expect("verified as far as that goes without a key", "Only the stored bytes were verified" in out, out)
-        plain = os.path.join(folder, "plain.db")
-        said(member, "snapshot", "save", plain)
-        wait("a change that no backup has reached", lambda: said(member, "put", "/registry/secrets/later", f"{MARK} later") and
-             any("-log-" in name for name in eye.seen.copy()))
-        last = json.loads(said(member, "get", "x", "-w", "json"))["header"]["revision"]
-        wait("the log is there too", lambda: metric(member, "kedge_backup_log_revision") >= last)
-        eye.end()
-        equal("nothing can be read of what was in the target or a temporary file", eye.open, set())
-        expect("which were backups and pieces of the log", any("-log-" in n for n in eye.seen) and note["name"] in eye.seen, eye.seen)
-        expect("nor in the log", MARK not in member.output(100000))
-    finally:
-        member.close()
+    stack.enter_context(eye.thread)
+    member.start()
+    for i in range(30):
+        said(member, "put", f"/registry/secrets/{i % 7}", f"{MARK} {i}")
+    wait_for_first_backup(member)
+    out = said(member, "backup", "now")
+    note = backups(target)[-1]
+    expect("it is named for what it is", note["name"].endswith(".db.zst.age") and note["name"] in out, note)
+    expect("the list says for whom", PUBLIC[:16] in said(member, "backup", "list"))
+    out = said(member, "backup", "verify")
+    expect("verified as far as that goes without a key", "Only the stored bytes were verified" in out, out)
+    plain = os.path.join(folder, "plain.db")
+    said(member, "snapshot", "save", plain)
+    wait("a change that no backup has reached", lambda: said(member, "put", "/registry/secrets/later", f"{MARK} later") and
+         any("-log-" in name for name in eye.seen.copy()))
+    last = json.loads(said(member, "get", "x", "-w", "json"))["header"]["revision"]
+    wait("the log is there too", lambda: metric(member, "kedge_backup_log_revision") >= last)
+    eye.end()
+    equal("nothing can be read of what was in the target or a temporary file", eye.open, set())
+    expect("which were backups and pieces of the log", any("-log-" in n for n in eye.seen) and note["name"] in eye.seen, eye.seen)
+    expect("nor in the log", MARK not in member.output(100000))
     return os.path.join(target, note["name"]), plain, note
 
 
 def read_with_identity(folder, path, note):
     identity, other = os.path.join(folder, "key.txt"), os.path.join(folder, "other.txt")
-    for place, key in ((identity, SECRET), (other, OTHER)):
+    for place, key in ((identity, KEY), (other, OTHER)):
         with open(place, "w", encoding="utf-8") as file:
             file.write(f"# created: today\n{key}\n")
     long = os.path.join(folder, "long.txt")
     with open(long, "w", encoding="utf-8") as file:
-        file.write("# a comment\n" * 6000 + SECRET)
+        file.write("# a comment\n" * 6000 + KEY)
     status = kedgeutl("snapshot", "status", path, f"--identity={identity}", "-w", "json")
     expect("status", status.status == 0 and json.loads(status.out)["hash"] == note["hash"], status)
     for flags, why in (([], "--identity=FILE"), ([f"--identity={other}"], "none of the given identities"),
@@ -132,9 +124,6 @@ def read_with_identity(folder, path, note):
 
 
 def official(folder, path, plain, identity, note):
-    if shutil.which("age") is None:
-        tally.skip("the official age: it is not installed")
-        return
     opened = os.path.join(folder, "opened.zst")
     equal("age opens ours", subprocess.run(["age", "-d", "-i", identity, "-o", opened, path], check=False).returncode, 0)
     status = kedgeutl("snapshot", "status", opened, "-w", "json")
@@ -145,15 +134,11 @@ def official(folder, path, plain, identity, note):
     expect("and kedgeutl reads that", ours.status == 0 and ours.out == wanted.out, ours)
 
 
-def settings():
-    status, _, errors = run(KEDGE, "--backup-encrypt=age1wrong", "--backup-dir=/", timeout=20)
+def test_an_encrypted_backup_is_read_only_with_its_identity(folder, stack):
+    encrypted, plain, note = taken(folder, tempfile.mkdtemp(), stack)
+    official(folder, encrypted, plain, read_with_identity(folder, encrypted, note), note)
+
+
+def test_a_bad_key_is_refused(folder):
+    status, _, errors = refused_start("--backup-encrypt=age1wrong", f"--backup-dir={folder}")
     expect("what is no key is refused at the start", status != 0 and "--backup-encrypt" in errors and "not an age public key" in errors, errors)
-
-
-with tempfile.TemporaryDirectory(prefix="kedge-age.") as scratch:
-    backup_dir = os.path.join(scratch, "backups")
-    os.mkdir(backup_dir)
-    encrypted, unencrypted, its_note = taken(scratch, backup_dir)
-    official(scratch, encrypted, unencrypted, read_with_identity(scratch, encrypted, its_note), its_note)
-    settings()
-tally.end()

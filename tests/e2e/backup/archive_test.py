@@ -8,39 +8,38 @@ import random
 import shutil
 import signal
 import subprocess
-import tempfile
 import time
 
-from harness.fakes import buckets
-from harness import tally
-from harness.subjects.archive import PUBLIC, live_hash, restored, revision_of, with_key, write
-from harness.member import Member
+import pytest
+
 from harness.clients.metrics_page import metric
-from harness.programs import KEDGEUTL, environment, kedgeutl, said
+from harness.member import Member
+from harness.programs import KEDGEUTL, ROOT, begin, environment, kedgeutl, said
+from harness.subjects.archive import PUBLIC, live_hash, restored, revision_of, with_key, write
 from harness.tally import equal, expect, wait
 
 
-def each_revision_and_second(folder):
+def test_each_revision_and_second(folder):
     place, identity = os.path.join(folder, "backups"), with_key(folder)
     os.mkdir(place)
     order, seconds = random.Random(7), []
-    with Member(f"--backup-dir={place}", "--backup-log=1s", f"--backup-encrypt={PUBLIC}") as member:
-        member.start()
-        wait("a backup for the log to follow", lambda: metric(member, "kedge_backup_successes_total") == 1)
-        first = revision_of(member)
-        for _ in range(3):
-            write(member, order, 12)
-            time.sleep(1.05)
-            seconds.append((datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0), revision_of(member)))
-            time.sleep(1.05)
-        said(member, "compact", str(first + 3))
-        write(member, order, 5)
-        last = revision_of(member)
-        wait("the log is in the target", lambda: metric(member, "kedge_backup_log_revision") >= last)
-        hashes = {r: live_hash(member, r) for r in order.sample(range(first + 10, last), 4) + [last]}
-        equal("no hole", metric(member, "kedge_backup_log_holes_total"), 0)
-        listed = json.loads(said(member, "backup", "list", "-w", "json"))["spans"]
-        expect("any second can be had", len(listed) == 1 and listed[0]["until"] >= seconds[-1][0].timestamp() >= listed[0]["from"], listed)
+    member = Member(f"--backup-dir={place}", "--backup-log=1s", f"--backup-encrypt={PUBLIC}").start()
+    wait("a backup for the log to follow", lambda: metric(member, "kedge_backup_successes_total") == 1)
+    first = revision_of(member)
+    for _ in range(3):
+        write(member, order, 12)
+        time.sleep(1.05)
+        seconds.append((datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0), revision_of(member)))
+        time.sleep(1.05)
+    said(member, "compact", str(first + 3))
+    write(member, order, 5)
+    last = revision_of(member)
+    wait("the log is in the target", lambda: metric(member, "kedge_backup_log_revision") >= last)
+    hashes = {r: live_hash(member, r) for r in order.sample(range(first + 10, last), 4) + [last]}
+    equal("no hole", metric(member, "kedge_backup_log_holes_total"), 0)
+    listed = json.loads(said(member, "backup", "list", "-w", "json"))["spans"]
+    expect("any second can be had", len(listed) == 1 and listed[0]["until"] >= seconds[-1][0].timestamp() >= listed[0]["from"], listed)
+    member.kill()
     equal("one full backup is enough", len([n for n in os.listdir(place) if n.endswith(".json")]), 1)
     for revision, wanted in hashes.items():
         found = restored(place, folder, f"--revision={revision}", f"--identity={identity}")
@@ -63,9 +62,6 @@ def each_revision_and_second(folder):
 
 def official(place, identity, folder):
     """A piece is a segment of etcd's log."""
-    if shutil.which("age") is None or shutil.which("zstd") is None:
-        tally.skip("a piece with age and zstd: they are not installed")
-        return
     piece = max((n for n in os.listdir(place) if "-log-" in n), key=lambda n: os.path.getsize(os.path.join(place, n)))
     segment = os.path.join(folder, "0000000000000000-0000000000000000.wal")
     unpack = "zstd -q -d" if ".zst" in piece else "cat"  # what comes fast is not packed
@@ -84,59 +80,42 @@ def interrupted(store, place, identity, folder):
                              (signal.SIGHUP, "snapshot", "restore", place, "--dry-run")):
         faults = []
         store.fault = lambda kind: faults.append(kind) or "hang" if kind == "read" and made() else None
-        tool = subprocess.Popen([KEDGEUTL, *command, f"--identity={identity}"], env=environment() | {"TMPDIR": folder},
-                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, preexec_fn=lambda: signal.signal(ending, signal.SIG_DFL))
+        tool = begin("env", "--default-signal", KEDGEUTL, *command, f"--identity={identity}", env=environment(TMPDIR=folder))
         wait("a tool waits for the log", lambda: faults)
         tool.send_signal(ending)
         equal(f"{command[0]} ends by {ending.name}, and nothing is left", (tool.wait(), glob.glob(f"{folder}/kedge-open.*")), (-ending, []))
-    store.plan([])
 
 
-def from_a_bucket(folder):
-    store = buckets.Store()
-    buckets.keep_to(store, **buckets.keys())
+@pytest.mark.quick
+def test_from_a_bucket(store, folder):
     place, identity = store.url("log"), with_key(folder)
-    member = Member(f"--backup-dir={place}", "--backup-log=1s", f"--backup-encrypt={PUBLIC}")
-    member.environment = buckets.keys()
-    try:
-        member.start()
-        wait("a backup in the bucket", lambda: metric(member, "kedge_backup_successes_total") == 1)
-        write(member, random.Random(9), 15)
-        last = revision_of(member)
-        wanted = live_hash(member, last)
-        wait("the log is in the bucket", lambda: metric(member, "kedge_backup_log_revision") >= last)
-        equal("the latest, out of a bucket", restored(place, folder, f"--identity={identity}"), (wanted, last))
-        equal("an earlier one", restored(place, folder, f"--identity={identity}", f"--revision={last - 3}")[1], last - 3)
-        by_hand = store.url("by-hand/friday")
-        said(member, "snapshot", "save", by_hand)
-        equal("a backup whose name could be a folder's", restored(by_hand, folder), (wanted, last))
-        result = kedgeutl("diff", by_hand, place, f"--identity={identity}")
-        expect("diff takes both", "0 created, 0 changed, 0 deleted" in result.out, result)
-        for nothing in (store.url("by-hand/monday"), store.url().rstrip("/")):
-            result = kedgeutl("diff", nothing, place)
-            expect("what is neither", "has no good backup" in result.errors, result)
-        bumped = kedgeutl("snapshot", "restore", by_hand, f"--data-dir={folder}/bumped", "--bump-revision=auto", "--mark-compacted")
-        result = kedgeutl("diff", by_hand, f"{folder}/bumped/member/snap/db")
-        expect("a raised revision is no key", "0 created, 0 changed, 0 deleted" in result.out, (bumped, result))
-        shutil.rmtree(f"{folder}/bumped")
-        interrupted(store, place, identity, folder)
-    finally:
-        member.close()
-        store.close()
+    member = Member(f"--backup-dir={place}", "--backup-log=1s", f"--backup-encrypt={PUBLIC}").start()
+    wait("a backup in the bucket", lambda: metric(member, "kedge_backup_successes_total") == 1)
+    write(member, random.Random(9), 15)
+    last = revision_of(member)
+    wanted = live_hash(member, last)
+    wait("the log is in the bucket", lambda: metric(member, "kedge_backup_log_revision") >= last)
+    equal("the latest, out of a bucket", restored(place, folder, f"--identity={identity}"), (wanted, last))
+    equal("an earlier one", restored(place, folder, f"--identity={identity}", f"--revision={last - 3}")[1], last - 3)
+    by_hand = store.url("by-hand/friday")
+    said(member, "snapshot", "save", by_hand)
+    equal("a backup whose name could be a folder's", restored(by_hand, folder), (wanted, last))
+    result = kedgeutl("diff", by_hand, place, f"--identity={identity}")
+    expect("diff takes both", "0 created, 0 changed, 0 deleted" in result.out, result)
+    for nothing in (store.url("by-hand/monday"), store.url().rstrip("/")):
+        result = kedgeutl("diff", nothing, place)
+        expect("what is neither", "has no good backup" in result.errors, result)
+    bumped = kedgeutl("snapshot", "restore", by_hand, f"--data-dir={folder}/bumped", "--bump-revision=auto", "--mark-compacted")
+    result = kedgeutl("diff", by_hand, f"{folder}/bumped/member/snap/db")
+    expect("a raised revision is no key", "0 created, 0 changed, 0 deleted" in result.out, (bumped, result))
+    shutil.rmtree(f"{folder}/bumped")
+    interrupted(store, place, identity, folder)
 
 
-def what_older_versions_wrote(folder):
+@pytest.mark.quick
+def test_what_older_versions_wrote(folder):
     """tests/data/archive: a backup and two pieces of the log."""
-    place = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "data/archive")
+    place = os.path.join(ROOT, "tests/data/archive")
     equal("an older folder", restored(place, folder), (944818630, 17))
     equal("an earlier revision of it", restored(place, folder, "--revision=9")[1], 9)
     equal("a second of it", restored(place, folder, "--at=2026-12-24T19:06:37Z")[1], 9)
-
-
-with tempfile.TemporaryDirectory(prefix="kedge-archive.") as scratch:
-    what_older_versions_wrote(scratch)
-with tempfile.TemporaryDirectory(prefix="kedge-archive.") as scratch:
-    each_revision_and_second(scratch)
-with tempfile.TemporaryDirectory(prefix="kedge-archive.") as scratch:
-    from_a_bucket(scratch)
-tally.end()

@@ -3,12 +3,12 @@
 import os
 import time
 
-from harness import tally
 from harness.clients.metrics_page import metric
+from harness.cluster import Cluster
 from harness.member import Member
 from harness.programs import kedgectl
 from harness.subjects.archive import restored
-from harness.subjects.lineages import ARCHIVE, archived, put, run_scenarios, start_archiving
+from harness.subjects.lineages import ARCHIVE, archived, put, start_archiving
 from harness.tally import check_equal, wait_for
 
 
@@ -17,7 +17,7 @@ def segments(directory):
 
 
 def test_each_member_has_its_own_directory(site):
-    cluster = site.cluster(ARCHIVE, "--backup-keep=1", "--backup-schedule=2s")
+    cluster = Cluster(3, ARCHIVE, "--backup-keep=1", "--backup-schedule=2s")
     directories = [os.path.join(member.folder, "backups") for member in cluster.members]
     for member, directory in zip(cluster.members, directories, strict=True):
         os.mkdir(directory)
@@ -51,7 +51,6 @@ def test_the_lag_grows_while_the_directory_is_away(site):
 
 def test_a_member_reports_whether_backups_are_configured(site):
     configured, plain = site.member().start(), Member()
-    site.members.append(plain)
     check_equal("with --backup-dir", metric(configured, "kedge_backup_configured"), 1)
     check_equal("before the first backup", metric(configured, "kedge_backup_last_success_timestamp_seconds"), 0)
     check_equal("backup now", kedgectl("backup", "now", endpoints=configured.endpoint).status, 0)
@@ -60,7 +59,7 @@ def test_a_member_reports_whether_backups_are_configured(site):
 
 
 def test_every_member_reports_when_the_next_backup_is_due(site):
-    cluster = site.cluster(f"--backup-dir={site.backups}", "--backup-schedule=1s").start()
+    cluster = Cluster(3, f"--backup-dir={site.backups}", "--backup-schedule=1s").start()
 
     def due():
         return [metric(member, "kedge_backup_next_due_timestamp_seconds") for member in cluster.members]
@@ -69,6 +68,3 @@ def test_every_member_reports_when_the_next_backup_is_due(site):
     wait_for("a later backup on every member", lambda: min(due()) > started + 1)
     os.rename(site.backups, os.path.join(site.scratch, "away"))
     wait_for("an overdue backup", lambda: started < min(due()) and max(due()) < time.time() - 2)
-
-
-run_scenarios(tally.scenarios(globals()))

@@ -5,19 +5,12 @@ import os
 import re
 import shutil
 
-from harness import tally
+import pytest
+
 from harness.clients.metrics_page import metric
 from harness.programs import kedgectl, kedgeutl, said
 from harness.subjects.archive import PUBLIC, with_key
-from harness.subjects.lineages import (
-    ARCHIVE,
-    archived,
-    check_fails,
-    corrupt,
-    put,
-    run_scenarios,
-    start_archiving,
-)
+from harness.subjects.lineages import ARCHIVE, archived, check_fails, corrupt, put, start_archiving
 from harness.tally import check, check_equal, wait_for
 
 
@@ -69,7 +62,10 @@ def test_entries_that_two_members_archived_leave_no_gap(site):
     check("restorable:" in table and "gap:" not in table, table)
 
 
-def check_corrupt_segment(site, member, *identity):
+@pytest.mark.parametrize("encryption", [(), (f"--backup-encrypt={PUBLIC}",)], ids=["plain", "encrypted"])
+def test_a_corrupt_segment(site, encryption):
+    member = site.member(ARCHIVE, *encryption)
+    identity = (f"--identity={with_key(site.scratch)}",) if encryption else ()
     start_archiving(member)
     first, last = write_segments(member, 2)
     said(member, "backup", "verify")
@@ -86,15 +82,3 @@ def check_corrupt_segment(site, member, *identity):
         verified = kedgeutl("backup", "verify", site.backups, *flags)
         check(verified.status == 1 and f"FAILED  {os.path.basename(path)}" in verified.out, verified)
     check_fails(kedgectl("backup", "verify", endpoints=member.endpoint), os.path.basename(path))
-
-
-def test_a_corrupt_segment(site):
-    check_corrupt_segment(site, site.member(ARCHIVE))
-
-
-def test_a_corrupt_encrypted_segment(site):
-    member = site.member(ARCHIVE, f"--backup-encrypt={PUBLIC}")
-    check_corrupt_segment(site, member, f"--identity={with_key(site.scratch)}")
-
-
-run_scenarios(tally.scenarios(globals()))

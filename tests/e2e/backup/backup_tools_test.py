@@ -5,10 +5,12 @@ import os
 import shutil
 import time
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
 from harness.clients.metrics_page import metric
 from harness.programs import kedgectl, kedgeutl, said
-from harness.subjects.lineages import back_up, check_fails, corrupt, put, run_scenarios
+from harness.subjects.lineages import back_up, check_fails, corrupt, put
 from harness.tally import check, check_equal, wait_for
 
 BAD_ARGUMENTS, BAD_FORMAT = 128, 4
@@ -40,6 +42,7 @@ def write_manifest(path, manifest):
         file.write(f'{text}  "checksum": "{crc ^ 0xFFFFFFFF:x}"\n}}\n')
 
 
+@pytest.mark.quick
 def test_list_verify_and_prune_after_a_restore(site):
     def tool(command, *flags):
         return kedgeutl("backup", command, site.backups, *flags)
@@ -87,6 +90,7 @@ def test_list_verify_and_prune_after_a_restore(site):
     check_equal("--force", (tool("prune", f"--lineage={child}", "--force").status, site.files()), (0, []))
 
 
+@pytest.mark.quick
 def test_bad_input(site):
     for command in ("list", "verify", "prune"):
         check_fails(kedgeutl("backup", command), "one argument", status=BAD_ARGUMENTS)
@@ -101,6 +105,7 @@ def test_bad_input(site):
     check_fails(kedgeutl("backup", "verify", site.backups), "no backup")
 
 
+@pytest.mark.quick
 def test_unreadable_manifests(site):
     member = site.member().start()
     older = put(member, "older")
@@ -119,8 +124,8 @@ def test_unreadable_manifests(site):
         os.chmod(path, 0)
     for directory in (site.scratch, site.backups):
         os.chmod(directory, 0o755)
-    tool, user = shutil.copy(programs.KEDGEUTL, site.scratch), {"user": NOBODY} if os.getuid() == 0 else {}
-    denied = programs.run(tool, "snapshot", "restore", site.backups, "--dry-run", **user)
+    tool, as_user = shutil.copy(programs.KEDGEUTL, site.scratch), ["setpriv", f"--reuid={NOBODY}"] if os.getuid() == 0 else []
+    denied = programs.run(*as_user, tool, "snapshot", "restore", site.backups, "--dry-run")
     check(denied.status == 1 and "permission denied" in denied.errors.lower(), denied)
 
 
@@ -146,10 +151,6 @@ def test_a_backup_from_the_future_is_not_the_newest(site):
     check(metric(member, "kedge_backup_last_success_timestamp_seconds") < time.time() + 60, "the last backup is in the future")
 
 
-def test_u_still_abbreviates_user(site):
-    member = site.member().start()
+def test_u_still_abbreviates_user(member):
     said(member, "u", "add", "alice", "--no-password")
     check_equal("kedgectl u list", said(member, "u", "list"), "alice\n")
-
-
-run_scenarios(tally.scenarios(globals()))

@@ -3,14 +3,13 @@ the test's own, on loopback, and named in each program's environment."""
 
 import json
 import os
-import random
-import tempfile
+
+import pytest
 
 from harness.fakes import buckets
-from harness import tally
-from harness.clients.gateway import b64, post
 from harness.member import Member
 from harness.programs import kedgeutl, said
+from harness.subjects.backup import put_some
 from harness.tally import check, check_equal
 
 
@@ -23,6 +22,7 @@ def write(folder, name, text):
 
 
 def test_a_token_that_changes_during_an_upload(store, folder):
+    buckets.keep_to(store)  # without static keys
     store.web_token = "the first"
     path = write(folder, "token", store.web_token + "\n")
     member = Member(f"--backup-dir={store.url('tokens')}")
@@ -39,31 +39,26 @@ def test_a_token_that_changes_during_an_upload(store, folder):
             store.web_token = "the second"
             write(folder, "token", store.web_token)
 
-    try:
-        member.start()
-        for i in range(18):
-            post(member, "kv/put", {"key": b64(f"fill/{i}"), "value": b64(random.randbytes(500000).hex())})
-        store.fault = renew
-        said(member, "backup", "now")
-        store.fault = lambda kind: None
-        check(sent[0] == 3, f"{sent[0]} parts, one of them twice")
-        check("sts" in store.requests, "keys came from the token")
-        notes = [n for n in store.names("tokens") if n.endswith(".json")]
-        check_equal("backups", len(notes), 1)
-        note = json.loads(store.objects[f"tokens/{notes[0]}"])
-        check_equal("size", len(store.objects[f"tokens/{note['name']}"]), note["size"])
-    finally:
-        store.fault = lambda kind: None
-        member.close()
+    member.start()
+    put_some(member, 18, 1000000)
+    store.fault = renew
+    said(member, "backup", "now")
+    check(sent[0] == 3, f"{sent[0]} parts, one of them twice")
+    check("sts" in store.requests, "keys came from the token")
+    notes = [n for n in store.names("tokens") if n.endswith(".json")]
+    check_equal("backups", len(notes), 1)
+    note = json.loads(store.objects[f"tokens/{notes[0]}"])
+    check_equal("size", len(store.objects[f"tokens/{note['name']}"]), note["size"])
 
 
 def status(store, **environment):
-    name = next(n for n in store.names("tokens") if not n.endswith(".json"))
-    return kedgeutl("snapshot", "status", store.url(f"tokens/{name}"), env=buckets.environment(store, **environment))
+    return kedgeutl("snapshot", "status", store.url("saved/a.db"), env=buckets.environment(store, **environment))
 
 
-def test_other_sources(store, folder):
+@pytest.mark.quick
+def test_other_sources(store, member, folder):
     """HTTPS_PROXY keeps the token on loopback even if AWS_ENDPOINT_URL is ignored."""
+    said(member, "snapshot", "save", store.url("saved/a.db"))
     store.secrets["minio"] = "two words ü"
     store.web_token = "of the container"
     path = write(folder, "container-token", store.web_token)
@@ -86,7 +81,9 @@ def test_other_sources(store, folder):
     check("/latest/meta-data/iam/security-credentials/role-of-the-machine" in store.requests, store.requests[-9:])
 
 
+@pytest.mark.quick
 def test_what_is_wrong_with_them_is_said(store, folder):
+    write(folder, "credentials", "[default]\naws_access_key_id = x\naws_secret_access_key = y\n")
     write(folder, "old", "an old token")
     for environment, text in (
             ({"AWS_WEB_IDENTITY_TOKEN_FILE": f"{folder}/old"}, "InvalidIdentityToken: another token"),
@@ -98,11 +95,3 @@ def test_what_is_wrong_with_them_is_said(store, folder):
             ({"KEDGE_BACKUP_CREDENTIALS": "magic"}, "not one of env, file:PATH")):
         result = status(store, **environment)
         check(result.status != 0 and text in result.errors, f"{environment}: {result}")
-
-
-store = buckets.Store()
-buckets.keep_to(store)
-with tempfile.TemporaryDirectory(prefix="kedge-bucket.") as place:
-    tally.in_turn((test_a_token_that_changes_during_an_upload, test_other_sources, test_what_is_wrong_with_them_is_said), store, place)
-store.close()
-tally.end()

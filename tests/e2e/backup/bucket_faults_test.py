@@ -1,10 +1,13 @@
 """S3 servers that misbehave in ways that look like success. The result is correct or an error, and nothing is lost."""
 
-from harness import tally
+import pytest
+
 from harness.fakes import buckets
 from harness.member import Member
 from harness.programs import kedgectl, kedgeutl, said
 from harness.tally import check, check_equal
+
+pytestmark = pytest.mark.exposed
 
 LATEST = "saved/latest.db"
 
@@ -48,6 +51,23 @@ class Handler(buckets.Handler):
         return self.done(body=f"<ListBucketResult><IsTruncated>{str(len(names) > 2).lower()}</IsTruncated>{rows}</ListBucketResult>".encode())
 
 
+@pytest.fixture
+def store(stack):
+    store = buckets.Store(handler=Handler)
+    store.quirk = None
+    stack.callback(store.close)
+    buckets.keep_to(store, **buckets.keys())
+    return store
+
+
+@pytest.fixture
+def member(store):
+    """It has saved a snapshot as LATEST."""
+    member = Member(f"--backup-dir={store.url('listed')}", "--backup-keep=all").start()
+    check_equal("the first save", save(member, store).status, 0)
+    return member
+
+
 def save(member, store, key=LATEST, quirk=None, faults=None):
     """Saves a snapshot that differs from all earlier ones."""
     said(member, "put", "counter", "x")
@@ -59,8 +79,8 @@ def save(member, store, key=LATEST, quirk=None, faults=None):
     return result
 
 
+@pytest.mark.quick
 def test_a_failed_save_keeps_the_previous_object(member, store):
-    check_equal("the first save", save(member, store).status, 0)
     previous = store.content(LATEST)
     for how, cause in (({"faults": {"part": "AccessDenied"}}, "permission denied: 403 AccessDenied"),
                        ({"faults": {"complete": "InvalidPart"}}, "InvalidPart"),
@@ -96,12 +116,9 @@ def test_a_completion_without_a_result_is_retried(member, store):
 
 def test_an_opt_in_region_is_followed(member, store):
     store.region = "af-south-1"
-    try:
-        check_equal("save", save(member, store, quirk="opt-in region").status, 0)
-        store.quirk = "opt-in region"
-        check_equal("status", kedgeutl("snapshot", "status", store.url(LATEST)).status, 0)
-    finally:
-        store.region, store.quirk = "us-east-1", None
+    check_equal("save", save(member, store, quirk="opt-in region").status, 0)
+    store.quirk = "opt-in region"
+    check_equal("status", kedgeutl("snapshot", "status", store.url(LATEST)).status, 0)
 
 
 def test_a_long_name(member, store):
@@ -116,31 +133,14 @@ def test_a_listing_is_complete_or_an_error(member, store):
         said(member, "backup", "now")
     whole = said(member, "backup", "list")
     check_equal("backups", whole.count(".db"), 3)
-    try:
-        store.quirk = "version 1"
-        check_equal("with markers", said(member, "backup", "list").count(".db"), whole.count(".db"))
-        for store.quirk, cause in (("first page only", "is incomplete"), ("login page", "no complete ListBucketResult")):
-            result = kedgectl("backup", "list", endpoints=member.endpoint)
-            check(result.status != 0 and cause in result.errors, f"{store.quirk}: {result}")
-    finally:
-        store.quirk = None
+    store.quirk = "version 1"
+    check_equal("with markers", said(member, "backup", "list").count(".db"), whole.count(".db"))
+    for store.quirk, cause in (("first page only", "is incomplete"), ("login page", "no complete ListBucketResult")):
+        result = kedgectl("backup", "list", endpoints=member.endpoint)
+        check(result.status != 0 and cause in result.errors, f"{store.quirk}: {result}")
 
 
 def test_https_to_a_plain_http_server_names_the_fix(member, store):
     url = store.url("a.db", endpoint=store.endpoint.replace("http://", "https://"))
     result = kedgectl("snapshot", "save", url, endpoints=member.endpoint)
     check(result.status != 0 and "use http://" in result.errors, result)
-
-
-store = buckets.Store(handler=Handler)
-store.quirk = None
-buckets.keep_to(store, **buckets.keys())
-member = Member(f"--backup-dir={store.url('listed')}", "--backup-keep=all")
-try:
-    member.start()
-    for test in tally.scenarios(globals()):
-        tally.scenario(test, member, store)
-finally:
-    member.close()
-    store.close()
-tally.end()

@@ -2,23 +2,31 @@
 
 import json
 import os
-import random
 import ssl
-import tempfile
 import time
 import urllib.parse
 
-from harness.fakes import buckets
-from harness import tally
-from harness.subjects.backup import put_some, wait_for_first_backup
-from harness.subjects.bucket_errors import ALL, FOLDER, test_errors_that_last, test_errors_that_pass, whole
+import pytest
+
 from harness.certificates import Authority
-from harness.clients.gateway import b64, post
+from harness.fakes import buckets
 from harness.member import Member
 from harness.ports import free_port
-from harness.programs import KEDGE, KEDGECTL, begin, ended, kedgectl, kedgeutl, run, said
+from harness.programs import KEDGECTL, begin, ended, kedgectl, kedgeutl, said
+from harness.subjects import bucket_errors
+from harness.subjects.backup import put_some, refused_start, wait_for_first_backup
+from harness.subjects.bucket_errors import FOLDER, whole
 from harness.tally import check, check_equal, wait_for
 
+
+@pytest.fixture
+def member(store):
+    member = Member(f"--backup-dir={store.url(FOLDER)}", "--backup-keep=all", "--backup-compress=zstd").start()
+    put_some(member, count=20)
+    return member
+
+
+@pytest.mark.quick
 def test_a_backup_is_whole(member, store):
     out = said(member, "backup", "now")
     note = whole(store)[-1]
@@ -26,6 +34,11 @@ def test_a_backup_is_whole(member, store):
     check("good" in said(member, "backup", "list"), "it is listed")
     check(note["name"] in said(member, "backup", "verify"), "it is verified")
     check("s3://" in said(member, "backup", "status"), "its target is told")
+
+
+def test_errors_at_each_request(member, store):
+    bucket_errors.test_errors_that_pass(member, store)
+    bucket_errors.test_errors_that_last(member, store)
 
 
 def test_uploads_that_nobody_ends_go_after_a_day(member, store):
@@ -39,167 +52,122 @@ def test_uploads_that_nobody_ends_go_after_a_day(member, store):
     check(not store.uploads, "it is too old to be anybody's")
 
 
-def test_old_ones_go_unless_they_are_kept(folder, store):
-    member = Member(f"--backup-dir={store.url('pruned', lock='1d', sse='aws:kms', kms_key='k')}", "--backup-keep=2")
-    member.environment = buckets.keys()
-    try:
-        member.start()
-        for _ in range(3):
-            said(member, "backup", "now")
-        wait_for("two stay", lambda: len(whole(store, "pruned")) == 2, 20)
-        headers = store.headers["pruned/" + whole(store, "pruned")[-1]["name"]]
-        check_equal("locked", headers.get("x-amz-object-lock-mode"), "GOVERNANCE")
-        check_equal("encrypted", headers.get("x-amz-server-side-encryption-aws-kms-key-id"), "k")
-        store.plan({"remove": "AccessDenied"}, times=1000)
-        for _ in range(2):
-            said(member, "backup", "now")
-        warning = "the destination does not allow the removal of old backups"
-        wait_for("the warning", lambda: warning in member.output(1000))
-        check_equal("the store keeps them", len(whole(store, "pruned")), 4)
-        check_equal("which is said once", member.output(1000).count(warning), 1)
-        status = json.loads(said(member, "backup", "status", "-w", "json"))
-        check("failures" not in status[0]["Status"], status)
-    finally:
-        member.close()
-        store.fault = lambda kind: None
+def test_old_ones_go_unless_they_are_kept(store):
+    member = Member(f"--backup-dir={store.url('pruned', lock='1d', sse='aws:kms', kms_key='k')}", "--backup-keep=2").start()
+    for _ in range(3):
+        said(member, "backup", "now")
+    wait_for("two stay", lambda: len(whole(store, "pruned")) == 2, 20)
+    headers = store.headers["pruned/" + whole(store, "pruned")[-1]["name"]]
+    check_equal("locked", headers.get("x-amz-object-lock-mode"), "GOVERNANCE")
+    check_equal("encrypted", headers.get("x-amz-server-side-encryption-aws-kms-key-id"), "k")
+    store.plan({"remove": "AccessDenied"}, times=1000)
+    for _ in range(2):
+        said(member, "backup", "now")
+    warning = "the destination does not allow the removal of old backups"
+    wait_for("the warning", lambda: warning in member.output(1000))
+    check_equal("the store keeps them", len(whole(store, "pruned")), 4)
+    check_equal("which is said once", member.output(1000).count(warning), 1)
+    status = json.loads(said(member, "backup", "status", "-w", "json"))
+    check("failures" not in status[0]["Status"], status)
 
 
+@pytest.mark.quick
 def test_tools_take_urls(member, store, folder):
+    said(member, "backup", "now")
     name = whole(store)[-1]["name"]
     url = store.url(f"{FOLDER}/{name}", endpoint=store.endpoint)
     for arguments in (["status", url], ["restore", url, "--dry-run"], ["restore", url, f"--data-dir={folder}/data"]):
-        result = kedgeutl("snapshot", *arguments, env=buckets.environment(store, **buckets.keys()))
+        result = kedgeutl("snapshot", *arguments)
         check_equal(arguments, result.status, 0)
     check(os.path.exists(f"{folder}/data/member/snap/db"), "it is restored")
-    result = kedgeutl("hashkv", url, env=buckets.environment(store, **buckets.keys()))
+    result = kedgeutl("hashkv", url)
     check_equal("hashkv", result.status, 0)
     for wrong, text in ((url.replace(name, "none.db"), "404 NoSuchKey"), (url + "&lock=x", "30d"),
-                        ("http://127.0.0.1/backup.db", "https://")):
-        result = kedgeutl("snapshot", "status", wrong, env=buckets.environment(store, **buckets.keys()))
+                        (f"{store.endpoint}/backup.db", "https://")):
+        result = kedgeutl("snapshot", "status", wrong)
         check(result.status != 0 and text in result.errors, f"{wrong}: {result}")
     nobody = url.replace(urllib.parse.quote(store.endpoint), f"http://127.0.0.1:{free_port()}")
-    result = kedgeutl("snapshot", "status", nobody, env=buckets.environment(store, **buckets.keys()))
+    result = kedgeutl("snapshot", "status", nobody)
     check(result.status != 0 and "connection refused" in result.errors, f"nobody is there: {result}")
-    result = kedgeutl("snapshot", "status", url)
+    result = kedgeutl("snapshot", "status", url, env=buckets.environment(store))
     check(result.status != 0 and "AWS_ACCESS_KEY_ID" in result.errors, f"no credentials: {result}")
 
 
 def test_a_folder_is_as_late_as_its_log(store):
-    with Member(f"--backup-dir={store.url('logged')}", "--backup-log=1s") as member:
-        member.environment = buckets.keys()
-        member.start()
-        said(member, "put", "a", "1")
-        wait_for_first_backup(member)
-        said(member, "backup", "now")
-        for i in range(3):
-            said(member, "put", "a", str(i))
-        environment = buckets.environment(store, **buckets.keys())
+    member = Member(f"--backup-dir={store.url('logged')}", "--backup-log=1s").start()
+    said(member, "put", "a", "1")
+    wait_for_first_backup(member)
+    said(member, "backup", "now")
+    for i in range(3):
+        said(member, "put", "a", str(i))
 
-        def revision():
-            result = kedgeutl("snapshot", "restore", store.url("logged"), "--dry-run", "-w", "json", env=environment)
-            check_equal(result, result.status, 0)
-            return json.loads(result.out)["revision"]
+    def revision():
+        result = kedgeutl("snapshot", "restore", store.url("logged"), "--dry-run", "-w", "json")
+        check_equal(result, result.status, 0)
+        return json.loads(result.out)["revision"]
 
-        wait_for("the log is there", lambda: revision() == 5, 20)
+    wait_for("the log is there", lambda: revision() == 5, 20)
 
 
 def test_a_store_that_hangs_does_not_hold_up_a_stop(store):
-    member = Member(f"--backup-dir={store.url('hung')}")
-    member.environment = buckets.keys()
-    try:
-        member.start()
-        store.plan({"part": "hang"})
-        running = begin(KEDGECTL, f"--endpoints={member.endpoint}", "backup", "now")
-        wait_for("a part is on its way", lambda: store.faults == 1, 20)
-        begun = time.monotonic()
-        member.stop()
-        check(time.monotonic() - begun < 10, f"after {time.monotonic() - begun} s")
-        check(ended(running).status == 1, "the command fails")
-        check(not store.uploads and not store.names("hung"), "nothing stays")
-    finally:
-        store.fault = lambda kind: None
-        member.close()
+    member = Member(f"--backup-dir={store.url('hung')}").start()
+    store.plan({"part": "hang"})
+    running = begin(KEDGECTL, f"--endpoints={member.endpoint}", "backup", "now")
+    wait_for("a part is on its way", lambda: store.faults == 1, 20)
+    begun = time.monotonic()
+    member.stop()
+    check(time.monotonic() - begun < 10, f"after {time.monotonic() - begun} s")
+    check(ended(running).status == 1, "the command fails")
+    check(not store.uploads and not store.names("hung"), "nothing stays")
 
 
+@pytest.mark.slow("it uploads for 40 seconds")
 def test_a_slow_line_is_no_silence(store):
     """One part takes longer than the 30 s after which a target that takes nothing is given up."""
-    if not ALL:
-        raise tally.Skipped("BUCKET_ALL is not set")
-    member = Member(f"--backup-dir={store.url('slow')}")
-    member.environment = buckets.keys()
-    try:
-        member.start()
-        for i in range(17):
-            post(member, "kv/put", {"key": b64(f"fill/{i}"), "value": b64(random.randbytes(500000).hex())})
-        store.mib_s = 2.5
-        begun = time.monotonic()
-        said(member, "backup", "now", timeout=200)
-        check(time.monotonic() - begun > 35, "it was slow")
-    finally:
-        store.mib_s = 0
-        member.close()
+    member = Member(f"--backup-dir={store.url('slow')}").start()
+    put_some(member, 17, 1000000)
+    store.mib_s = 2.5
+    begun = time.monotonic()
+    said(member, "backup", "now", timeout=200)
+    check(time.monotonic() - begun > 35, "it was slow")
 
 
 def test_a_snapshot_is_saved_to_a_bucket(member, store):
-    environment = buckets.environment(store, **buckets.keys())
     url = store.url("saved/new.db")
-    result = kedgectl("snapshot", "save", url, endpoints=member.endpoint, env=environment)
+    result = kedgectl("snapshot", "save", url, endpoints=member.endpoint)
     check(result.status == 0 and url in result.out, result)
-    check_equal("it is whole", kedgeutl("snapshot", "status", url, env=environment).status, 0)
+    check_equal("it is whole", kedgeutl("snapshot", "status", url).status, 0)
     store.plan({"part": "AccessDenied"}, times=1000)
-    result = kedgectl("snapshot", "save", store.url("saved/other.db"), endpoints=member.endpoint, env=environment)
+    result = kedgectl("snapshot", "save", store.url("saved/other.db"), endpoints=member.endpoint)
     store.fault = lambda kind: None
     check(result.status != 0 and "AccessDenied" in result.errors, result)
     check(store.names("saved") == ["new.db"] and not store.uploads, "nothing is left of the other")
-    result = kedgectl("snapshot", "save", "s3://backups", endpoints=member.endpoint, env=environment)
+    result = kedgectl("snapshot", "save", "s3://backups", endpoints=member.endpoint)
     check(result.status != 0 and "s3://BUCKET/PREFIX/NAME" in result.errors, result)
 
 
-def test_https_with_an_authority_of_its_own(store, folder):
+@pytest.mark.quick
+def test_https_with_an_authority_of_its_own(member, store, folder, stack):
+    said(member, "backup", "now")
     authority = Authority(folder)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*authority.sign("store"))
     secure = buckets.Store(tls=context)
-    try:
-        secure.objects = dict(store.objects)
-        name = whole(store)[-1]["name"]
-        trust = buckets.environment(secure, AWS_CA_BUNDLE=authority.certificate, **buckets.keys())
-        for url in (f"{secure.endpoint}/public/{FOLDER}/{name}", secure.url(f"{FOLDER}/{name}")):
-            result = kedgeutl("snapshot", "status", url, env=trust)
-            check_equal(f"{url}: {result}", result.status, 0)
-        result = kedgeutl("snapshot", "status", url, env=trust | {"AWS_CA_BUNDLE": ""}, timeout=100)
-        check(result.status != 0 and "unknown authority" in result.errors, f"a stranger: {result}")
-    finally:
-        secure.close()
+    stack.callback(secure.close)
+    secure.objects = dict(store.objects)
+    name = whole(store)[-1]["name"]
+    trust = buckets.environment(secure, AWS_CA_BUNDLE=authority.certificate, **buckets.keys())
+    for url in (f"{secure.endpoint}/public/{FOLDER}/{name}", secure.url(f"{FOLDER}/{name}")):
+        result = kedgeutl("snapshot", "status", url, env=trust)
+        check_equal(f"{url}: {result}", result.status, 0)
+    result = kedgeutl("snapshot", "status", url, env=trust | {"AWS_CA_BUNDLE": ""}, timeout=100)
+    check(result.status != 0 and "unknown authority" in result.errors, f"a stranger: {result}")
 
 
-def test_settings():
-    for flags, text in ((["--backup-dir=s3://x"], "not a valid bucket name"), (["--backup-dir=https://host/x"], "s3://BUCKET/PREFIX"),
+@pytest.mark.quick
+def test_settings(store):
+    for flags, text in ((["--backup-dir=s3://x"], "not a valid bucket name"),
+                        ([f"--backup-dir=https://127.0.0.1:{store.port}/x"], "s3://BUCKET/PREFIX"),
                         (["--backup-dir=s3://backups/x", "--backup-credentials=magic"], "web-identity")):
-        result = run(KEDGE, *flags, timeout=20)
+        result = refused_start(*flags)
         check(result.status != 0 and text in result.errors, f"{flags}: {result}")
-
-
-store = buckets.Store()
-buckets.keep_to(store)
-member = Member(f"--backup-dir={store.url(FOLDER)}", "--backup-keep=all", "--backup-compress=zstd")
-member.environment = buckets.keys()
-with tempfile.TemporaryDirectory(prefix="kedge-bucket.") as place:
-    try:
-        member.start()
-        put_some(member, count=20)
-        for test in (test_a_backup_is_whole, test_errors_that_pass, test_uploads_that_nobody_ends_go_after_a_day,
-                     test_errors_that_last):
-            tally.scenario(test, member, store, state=member.output)
-        tally.scenario(test_old_ones_go_unless_they_are_kept, place, store)
-        tally.scenario(test_tools_take_urls, member, store, place)
-        tally.scenario(test_a_folder_is_as_late_as_its_log, store)
-        tally.scenario(test_a_store_that_hangs_does_not_hold_up_a_stop, store)
-        tally.scenario(test_a_slow_line_is_no_silence, store)
-        tally.scenario(test_a_snapshot_is_saved_to_a_bucket, member, store)
-        tally.scenario(test_https_with_an_authority_of_its_own, store, place)
-        tally.scenario(test_settings)
-    finally:
-        member.close()
-        store.close()
-tally.end()

@@ -3,23 +3,17 @@
 import os
 import shutil
 
-from harness import tally
+import pytest
+
 from harness.clients.metrics_page import metric
+from harness.cluster import Cluster
 from harness.programs import kedgectl
-from harness.subjects.lineages import (
-    ARCHIVE,
-    archived,
-    back_up,
-    check_fails,
-    put,
-    run_scenarios,
-    start_archiving,
-)
+from harness.subjects.lineages import ARCHIVE, archived, back_up, check_fails, put, start_archiving
 from harness.tally import check, check_equal, wait_for
 
 
 def test_a_lagging_member_forces_a_new_cluster(site):
-    cluster = site.cluster(f"--backup-dir={site.backups}", ARCHIVE).start()
+    cluster = Cluster(3, f"--backup-dir={site.backups}", ARCHIVE).start()
     leader, survivor = cluster.leader(), cluster.followers()[0]
     wait_for("the first backup", lambda: site.files(".json"))
     kept = put(survivor, "kept")
@@ -27,8 +21,7 @@ def test_a_lagging_member_forces_a_new_cluster(site):
     put(leader, "lost", 20)
     lost = archived(leader)
     old = site.listing()["default"]
-    for member in cluster.running():
-        member.kill()
+    cluster.kill()
     survivor.flags.append("--force-new-cluster")
     new = start_archiving(survivor)
     put(survivor, "new", 3)
@@ -61,6 +54,7 @@ def test_a_rolled_back_data_directory_starts_a_lineage(site):
     check_equal("the history of the copy", site.restored(f"--lineage={second}"), other)
 
 
+@pytest.mark.quick
 def test_an_empty_cluster_with_the_same_id_prunes_only_its_own_backups(site):
     member = site.member("--backup-keep=1").start()
     precious = put(member, "precious", 5)
@@ -75,6 +69,3 @@ def test_an_empty_cluster_with_the_same_id_prunes_only_its_own_backups(site):
     check_equal("the lost data", site.restored(f"--lineage={old['lineage']}"), precious)
     listed = kedgectl("backup", "list", endpoints=member.endpoint)
     check("1 backup in the destination" in listed.errors and "kedgeutl backup prune" in listed.errors, listed)
-
-
-run_scenarios(tally.scenarios(globals()))

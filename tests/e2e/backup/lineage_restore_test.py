@@ -1,29 +1,13 @@
 """A cluster is restored and keeps its backup directory. Later restores never mix the two histories."""
 
-import time
+import pytest
 
-from harness import tally
 from harness.programs import said
-from harness.subjects.archive import revision_of
-from harness.subjects.lineages import (
-    ARCHIVE,
-    archived,
-    back_up,
-    check_fails,
-    put,
-    run_scenarios,
-    start_archiving,
-)
-from harness.tally import check, check_equal, wait_for
+from harness.subjects.archive import next_second, revision_of
+from harness.subjects.lineages import ARCHIVE, archived, back_up, check_fails, put, start_archiving
+from harness.tally import check, check_equal
 
 BILLION = 1000000000
-
-
-def time_of_quiet_second():
-    """A whole second that starts after all earlier writes, and ends before all later ones."""
-    second = int(time.time()) + 1
-    wait_for("the clock", lambda: time.time() > second + 1)
-    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
 
 
 def test_the_old_archive_is_not_replayed_after_a_restore_in_place(site):
@@ -50,7 +34,8 @@ def test_a_second_restore_reaches_an_earlier_time_and_bumps_past_the_first(site)
     member = site.member(ARCHIVE)
     start_archiving(member)
     good = put(member, "good")
-    at = time_of_quiet_second()
+    at = next_second()
+    next_second()
     put(member, "bad")
     archived(member)
     site.restore(member, "--initial-cluster-token=second", "--bump-revision=auto")
@@ -65,6 +50,7 @@ def test_a_second_restore_reaches_an_earlier_time_and_bumps_past_the_first(site)
     check(revision_of(member) > seen + BILLION // 2, f"revision {revision_of(member)}, but clients have seen {seen}")
 
 
+@pytest.mark.quick
 def test_a_drill_does_not_replace_production(site):
     production, drill = site.member(), site.member()
     production.start()
@@ -91,6 +77,3 @@ def test_two_clusters_in_one_directory_need_a_choice(site):
     check_fails(site.restored("--revision=2"), "Choose one")
     for lineage, state in states.items():
         check_equal(lineage, site.restored(f"--lineage={lineage}"), state)
-
-
-run_scenarios(tally.scenarios(globals()))

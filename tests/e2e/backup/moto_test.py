@@ -1,19 +1,20 @@
-# Only in make prove: it needs moto, a large download.
 """Credentials as AWS' own services give them, by moto on loopback: keys for a token of the platform (STS), and a machine's role (metadata
 service). `tests/prove object-storage` installs it."""
 
 import os
 import subprocess
-import tempfile
 
-from harness.subjects import bucket_errors
+import pytest
+
 from harness.fakes import buckets
-from harness import tally
-from harness.subjects.backup import put_some
 from harness.member import Member
 from harness.ports import free_port
 from harness.programs import ROOT, kedgectl, kedgeutl, said
+from harness.subjects import bucket_errors
+from harness.subjects.backup import put_some
 from harness.tally import check, wait_for
+
+pytestmark = pytest.mark.own_suite("it needs moto, a large download")
 
 MOTO = os.path.join(ROOT, "build/interop/moto")
 
@@ -42,53 +43,43 @@ class Services:
         self.log.close()
 
 
-def test_keys_for_a_token_and_of_the_machine(services, folder):
+@pytest.fixture
+def services(folder, stack):
+    if not os.path.isdir(MOTO):
+        pytest.skip("moto is not installed (tests/prove object-storage)")
+    services = Services(folder)
+    stack.callback(services.close)
+    buckets.keep_to(services)
+    return services
+
+
+def test_keys_for_a_token_and_of_the_machine(services, member, folder):
     token = os.path.join(folder, "token")
     with open(token, "w") as file:
         file.write("a.web.token")
     web = buckets.environment(services, AWS_ENDPOINT_URL_STS=services.endpoint, AWS_WEB_IDENTITY_TOKEN_FILE=token,
                               AWS_ROLE_ARN="arn:aws:iam::123456789012:role/kedge")
     machine = buckets.environment(services, KEDGE_BACKUP_CREDENTIALS="imds")
-    member = Member().start()
-    try:
-        said(member, "put", "a", "1")
-        for name, environment in (("by-token.db", web), ("by-machine.db", machine)):
-            url = f"s3://some-bucket/folder/{name}"
-            result = kedgectl("snapshot", "save", url, endpoints=member.endpoint, env=environment)
-            check(result.status == 0, f"{name}: {result}")
-            result = kedgeutl("snapshot", "status", url, env=environment)
-            check(result.status == 0, f"{name}: {result}")
-    finally:
-        member.close()
+    said(member, "put", "a", "1")
+    for name, environment in (("by-token.db", web), ("by-machine.db", machine)):
+        url = f"s3://some-bucket/folder/{name}"
+        result = kedgectl("snapshot", "save", url, endpoints=member.endpoint, env=environment)
+        check(result.status == 0, f"{name}: {result}")
+        result = kedgeutl("snapshot", "status", url, env=environment)
+        check(result.status == 0, f"{name}: {result}")
 
 
-def test_errors_at_each_request(services, folder):
+def test_errors_at_each_request(services, folder, stack):
     """With keys for a token, which are renewed when the store says that they ended."""
     between = buckets.Between(services.endpoint)
+    stack.callback(between.close)
     token = os.path.join(folder, "token")
     with open(token, "w") as file:
         file.write("a.web.token")
     member = Member(f"--backup-dir={between.url(bucket_errors.FOLDER)}", "--backup-keep=all", "--backup-compress=zstd")
     member.environment = {"AWS_ENDPOINT_URL_S3": between.endpoint, "AWS_ENDPOINT_URL_STS": services.endpoint,
                           "AWS_WEB_IDENTITY_TOKEN_FILE": token, "AWS_ROLE_ARN": "arn:aws:iam::123456789012:role/kedge"}
-    try:
-        member.start()
-        put_some(member, count=20)
-        bucket_errors.test_errors_that_pass(member, between)
-        bucket_errors.test_errors_that_last(member, between)
-    finally:
-        member.close()
-        between.close()
-
-
-if not os.path.isdir(MOTO):
-    tally.skip_all("moto is not installed (tests/prove object-storage)")
-with tempfile.TemporaryDirectory(prefix="kedge-bucket.") as place:
-    services = Services(place)
-    buckets.keep_to(services)
-    try:
-        tally.scenario(test_keys_for_a_token_and_of_the_machine, services, place)
-        tally.scenario(test_errors_at_each_request, services, place)
-    finally:
-        services.close()
-tally.end()
+    member.start()
+    put_some(member, count=20)
+    bucket_errors.test_errors_that_pass(member, between)
+    bucket_errors.test_errors_that_last(member, between)

@@ -3,19 +3,20 @@
 import os
 import signal
 
-from harness import tally
+import pytest
+
 from harness.clients.metrics_page import metric
-from harness.cluster import Stubs
+from harness.cluster import Cluster, Stubs
 from harness.programs import kedgectl, said
 from harness.subjects.archive import next_second, revision_of
-from harness.subjects.lineages import put, run_scenarios, start_archiving
+from harness.subjects.lineages import put, start_archiving
 from harness.tally import check, check_equal, until, wait_for
 
 RARELY = "--backup-log=1h"  # so that no timer can do what a scenario expects of an event
 
 
 def archiving_cluster(site):
-    cluster = site.cluster(f"--backup-dir={site.backups}", RARELY).start()
+    cluster = Cluster(3, f"--backup-dir={site.backups}", RARELY).start()
     wait_for("the first backup", lambda: site.files(".json"))
     return cluster
 
@@ -56,6 +57,7 @@ def test_members_that_stop_archive_the_last_writes(site):
     check_equal("after one stopped after another", site.restored(), state)
 
 
+@pytest.mark.quick
 def test_a_stop_without_the_destination_warns(site):
     member = site.member(RARELY)
     start_archiving(member)
@@ -77,8 +79,7 @@ def test_heavy_writes_are_archived_before_the_wal_is_released(site):
     check_equal("gaps", metric(member, "kedge_backup_log_holes_total"), 0)
 
 
-def test_a_member_that_was_down_knows_the_times_of_the_writes(site):
-    cluster = site.cluster().start()
+def test_a_member_that_was_down_knows_the_times_of_the_writes(cluster):
     leader, down = cluster.leader(), cluster.followers()[0]
     said(leader, "put", "/c/a", "old")
     said(down, "get", "/c/a")
@@ -92,6 +93,3 @@ def test_a_member_that_was_down_knows_the_times_of_the_writes(site):
     result = kedgectl("undelete", "/c/", "--prefix", f"--at={at}", endpoints=down.endpoint)
     check(result.status == 0, result)
     check_equal("the values of that time", said(down, "get", "/c/", "--prefix").split(), ["/c/a", "new", "/c/b", "new"])
-
-
-run_scenarios(tally.scenarios(globals()))

@@ -3,11 +3,15 @@
 import os
 import shutil
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
 from harness.programs import kedgeutl
 from harness.subjects.archive import restored, with_key
-from harness.subjects.lineages import check_fails, run_scenarios
+from harness.subjects.lineages import check_fails
 from harness.tally import check_equal
+
+pytestmark = pytest.mark.quick
 
 # What the running member reported in 0d589e3-two-histories.
 END_OF_FIRST_HISTORY, BACKUP_OF_SECOND_HISTORY = (3699504365, 13), (2842739607, 6)
@@ -61,6 +65,3 @@ def test_a_second_history_without_a_backup_is_not_replayed_onto_the_first(site):
     for flags in ((), ("--revision=14",), ("--revision=20",), ("--at=2026-12-26T08:05:30Z",)):
         check_fails(site.restored(*flags), "does not continue the history")
     check_equal("the first history", site.restored("--revision=13"), END_OF_FIRST_HISTORY)
-
-
-run_scenarios(tally.scenarios(globals()))

@@ -2,11 +2,11 @@
 
 import json
 import os
-import tempfile
 
-from harness import tally
-from harness.cluster import Cluster
+import pytest
+
 from harness.member import Member
+from harness.ports import free_port
 from harness.programs import kedgectl, kedgeutl
 from harness.tally import check, check_equal
 
@@ -38,27 +38,14 @@ def test_who_is_away_is_passed_over(cluster, folder):
     first.kill()
     check_equal("the other follower", save(cluster.endpoints, folder), (second.endpoint, "follower"))
     check_equal("only the leader", save(f"{first.endpoint},{leader.endpoint}", folder), (leader.endpoint, "leader"))
-    first.start()
-    cluster.leader()
 
 
+@pytest.mark.quick
 def test_what_cannot_be_is_refused(cluster, folder):
     path = os.path.join(folder, "a.db")
-    with Member().start() as other:
-        mixed = kedgectl("snapshot", "save", path, endpoints=f"{cluster.endpoints},{other.endpoint}")
-        check(mixed.status == 5 and "belong to different clusters" in mixed.errors, f"{mixed}")
-    nobody = kedgectl("snapshot", "save", path, endpoints="127.0.0.1:1,127.0.0.1:2")
+    other = Member().start()
+    mixed = kedgectl("snapshot", "save", path, endpoints=f"{cluster.endpoints},{other.endpoint}")
+    check(mixed.status == 5 and "belong to different clusters" in mixed.errors, f"{mixed}")
+    nobody = kedgectl("snapshot", "save", path, endpoints=f"127.0.0.1:{free_port()},127.0.0.1:{free_port()}")
     check(nobody.status == 5 and "connection refused" in nobody.errors, f"{nobody}")
     check_equal("files", os.listdir(folder), [])
-
-
-def main():
-    with Cluster(3) as cluster:
-        cluster.start()
-        for test in tally.scenarios(globals()):
-            with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-                tally.scenario(test, cluster, folder)
-    tally.end()
-
-
-main()

@@ -4,7 +4,6 @@ readers that go away. Nothing half-made ever has the final name, and doing it ag
 import concurrent.futures
 import hashlib
 import os
-import pty
 import re
 import signal
 import subprocess
@@ -12,16 +11,28 @@ import threading
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
-from harness import programs, tally
-from harness.cluster import Stubs
-from harness.member import on_one_member
+from harness import filler, programs
+from harness.clients.terminal import Terminal
 from harness.programs import KEDGECTL, ended, kedgeutl
-from harness.tally import check, wait_for
+from harness.subjects.backup import put_some
+from harness.tally import check, until, wait_for
 
 PIECE = 32768
+
+
+@pytest.fixture
+def member(member):
+    put_some(member, 5, 1000000)
+    return member
+
+
+@pytest.fixture
+def path(folder):
+    return os.path.join(folder, "a.db")
 
 
 def begin(endpoint, path, *flags, under=(), **how):
@@ -69,7 +80,7 @@ class Half(stubs.MaintenanceServicer):
         for at in range(0, len(body), PIECE):
             if at >= len(body) // 2 and not self.go_on.is_set():
                 self.half_sent.set()
-                self.go_on.wait(60)
+                until(lambda: self.go_on.is_set() or not context.is_active(), 60)  # a killed tool must free its thread
             blob = body[at:at + PIECE]
             yield pb.SnapshotResponse(blob=blob, remaining_bytes=len(body) - at - len(blob))
         yield pb.SnapshotResponse(blob=self.content[-32:])
@@ -92,15 +103,15 @@ def whole(member, folder):
     return content
 
 
-def test_a_signal_leaves_nothing_and_an_older_file_alone(member, folder):
-    path = os.path.join(folder, "a.db")
+@pytest.mark.quick
+def test_a_signal_leaves_nothing_and_an_older_file_alone(member, folder, path):
     with Half(whole(member, folder)) as server:
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             for older in (False, True):
                 if older:
                     with open(path, "w", encoding="ascii") as f:
                         f.write("older")
-                tool = begin(server.endpoint, path)
+                tool = begin(server.endpoint, path, under=["env", "--default-signal"])
                 wait_for("half of it", lambda: size(path + ".part") > 1000000)
                 tool.send_signal(number)
                 status, out, _ = ended(tool)
@@ -110,8 +121,7 @@ def test_a_signal_leaves_nothing_and_an_older_file_alone(member, folder):
             os.unlink(path)
 
 
-def test_what_nohup_ignores_stays_ignored(member, folder):
-    path = os.path.join(folder, "a.db")
+def test_what_nohup_ignores_stays_ignored(member, folder, path):
     with Half(whole(member, folder)) as server:
         tool = begin(server.endpoint, path, under=["nohup"])
         wait_for("half of it", lambda: size(path + ".part") > 1000000)
@@ -121,8 +131,7 @@ def test_what_nohup_ignores_stays_ignored(member, folder):
     expect_whole(path)
 
 
-def test_the_killed_tool_leaves_a_part_that_the_next_save_takes(member, folder):
-    path = os.path.join(folder, "a.db")
+def test_the_killed_tool_leaves_a_part_that_the_next_save_takes(member, folder, path):
     with Half(whole(member, folder)) as server:
         for _ in range(2):
             tool = begin(server.endpoint, path)
@@ -133,28 +142,28 @@ def test_the_killed_tool_leaves_a_part_that_the_next_save_takes(member, folder):
     expect_good(member.endpoint, path)
 
 
-def test_the_killed_tool_at_any_moment(member, folder):
+def test_the_killed_tool_at_any_moment(member, folder, path):
     """Against the server itself, at moments from its start to its end: a file that has the name is whole."""
-    path = os.path.join(folder, "a.db")
-    kept = 0
+    begun = time.monotonic()
+    whole(member, folder)
+    took = time.monotonic() - begun
     for i in range(20):
         tool = begin(member.endpoint, path)
-        time.sleep(i * 0.01)
+        time.sleep(took * i / 16)
         tool.kill()
         ended(tool)
         check(set(os.listdir(folder)) <= {"a.db", "a.db.part"}, str(os.listdir(folder)))
         if os.path.exists(path):
             expect_whole(path)
             os.unlink(path)
-            kept += 1
     expect_good(member.endpoint, path)
 
 
-def test_the_killed_server_is_an_error_and_nothing_stays(member, folder):
-    path = os.path.join(folder, "a.db")
+def test_the_killed_server_is_an_error_and_nothing_stays(member, folder, path):
+    put_some(member, 19, 1000000)
     for _ in range(3):
-        tool = begin(member.endpoint, path)
-        wait_for("the beginning", lambda: size(path + ".part") > 1000000)
+        tool = begin(member.endpoint, path, under=["nice"])  # it must not finish before it is stopped
+        wait_for("the beginning", lambda: size(path + ".part") > 1000000, pause=0.001)
         tool.send_signal(signal.SIGSTOP)  # what is in flight then is less than what is missing
         member.kill()
         tool.send_signal(signal.SIGCONT)
@@ -166,20 +175,22 @@ def test_the_killed_server_is_an_error_and_nothing_stays(member, folder):
         os.unlink(path)
 
 
+@pytest.mark.quick
 def test_no_room_is_an_error_and_nothing_stays(member, folder):
     status, out, errors = save(member.endpoint, os.path.join(folder, "a.db"), under=["prlimit", "--fsize=2000000"])
     check(status == 5 and b"could not write snapshot (file too large)" in errors, f"{status} {out} {errors}")
     check(os.listdir(folder) == [], str(os.listdir(folder)))
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4m", "tmpfs", folder], capture_output=True).returncode == 0:
-        try:
-            status, out, errors = save(member.endpoint, os.path.join(folder, "a.db"))
-            check(status == 5 and b"(no space left on device)" in errors, f"{status} {out} {errors}")
-            check(os.listdir(folder) == [], str(os.listdir(folder)))
-        finally:
-            subprocess.run(["umount", folder], check=True)
     with open("/dev/full", "wb") as full:
         status, _, errors = save(member.endpoint, "-", stdout=full)
         check(status == 5 and b"could not write snapshot (no space left on device)" in errors, f"{status} {errors}")
+
+
+@pytest.mark.root
+def test_a_full_disk_is_an_error_and_nothing_stays(member, folder, path):
+    filler.mount(4, at=folder)
+    status, out, errors = save(member.endpoint, path)
+    check(status == 5 and b"(no space left on device)" in errors, f"{status} {out} {errors}")
+    check(os.listdir(folder) == [], str(os.listdir(folder)))
 
 
 def test_a_corrupt_page_under_a_right_checksum_is_refused(member, folder):
@@ -193,8 +204,8 @@ def test_a_corrupt_page_under_a_right_checksum_is_refused(member, folder):
         check(os.listdir(folder) == [], str(os.listdir(folder)))
 
 
-def test_two_saves_to_one_name_do_not_mix(member, folder):
-    path = os.path.join(folder, "a.db")
+@pytest.mark.quick
+def test_two_saves_to_one_name_do_not_mix(member, folder, path):
     with Half(whole(member, folder)) as server:
         first = begin(server.endpoint, path)
         wait_for("half of it", lambda: size(path + ".part") > 1000000)
@@ -206,8 +217,7 @@ def test_two_saves_to_one_name_do_not_mix(member, folder):
     expect_good(member.endpoint, path)
 
 
-def test_a_time_limit_is_kept_and_there_is_none_by_default(member, folder):
-    path = os.path.join(folder, "a.db")
+def test_a_time_limit_is_kept_and_there_is_none_by_default(member, folder, path):
     with Half(whole(member, folder)) as server:
         status, out, errors = save(server.endpoint, path, "--command-timeout=1s")
         check(status == 5 and b"context deadline exceeded" in errors, f"{status} {out} {errors}")
@@ -220,8 +230,8 @@ def test_a_time_limit_is_kept_and_there_is_none_by_default(member, folder):
     expect_whole(path)
 
 
-def test_standard_output_gets_the_snapshot_and_nothing_else(member, folder):
-    path = os.path.join(folder, "a.db")
+@pytest.mark.quick
+def test_standard_output_gets_the_snapshot_and_nothing_else(member, folder, path):
     with open(path, "wb") as f:
         status, _, errors = save(member.endpoint, "-", stdout=f)
     check(status == 0, errors)
@@ -271,8 +281,7 @@ def test_a_shell_s_pipes_are_written_to(member, folder):
         check(re.fullmatch(r"(Snapshot saved at (/dev/fd/\d+|pipe)\nServer version 3.7.0\n){2}", said.read()), "other words")
 
 
-def test_log_lines_do_not_get_into_a_snapshot(member, folder):
-    path = os.path.join(folder, "a.db")
+def test_log_lines_do_not_get_into_a_snapshot(member, folder, path):
     with open(path, "wb") as f:
         check(save(member.endpoint, "-", stdout=f, stderr=f).status == 5, "a file for both")
     with open(path, "rb") as f:
@@ -293,59 +302,30 @@ def test_a_link_stays_and_leads_to_the_new_backup(member, folder):
         expect_whole(path)
 
 
-class Terminal:
-    """What a program writes to a terminal of 80 columns."""
-
-    def __init__(self):
-        self.ours, self.theirs = pty.openpty()
-        subprocess.run(["stty", "rows", "24", "cols", "80"], stdin=self.theirs, check=True)
-        self.text = ""
-
-    def close_theirs(self):
-        os.close(self.theirs)
-
-    def read(self):
-        try:
-            data = os.read(self.ours, 65536)
-        except OSError:  # the other side is closed
-            data = b""
-        self.text += data.decode()
-        return data != b""
-
-    def close(self):
-        while self.read():
-            pass
-        os.close(self.ours)
-
-
-def test_a_terminal_shows_how_far_it_is(member, folder):
-    path = os.path.join(folder, "a.db")
+def test_a_terminal_shows_how_far_it_is(member, folder, path):
+    put_some(member, 19, 1000000)
     with Half(whole(member, folder)) as server:
         for signalled in (False, True):
             server.go_on.clear()
-            terminal = Terminal()
-            tool = begin(server.endpoint, path, stderr=terminal.theirs, stdout=subprocess.PIPE)
-            terminal.close_theirs()
-            while not re.search(r"\r 50 % \[=+> +\] \d+ of \d+ MB, \d+ [kM]B/s, [^\r]*\x1b\[K", terminal.text):
-                check(terminal.read(), f"no progress in {terminal.text!r}")
+            terminal = Terminal(KEDGECTL, f"--endpoints={server.endpoint}", "snapshot", "save", path, stdout=subprocess.PIPE, text=False)
+            tool, progress = terminal.process, r"\r 50 % \[=+> +\] \d+ of \d+ MB, \d+ [kM]B/s, [^\r]*\x1b\[K"
+            check(until(lambda: re.search(progress, terminal.read()), 60), f"no progress in {terminal.read()!r}")
             if signalled:
                 tool.send_signal(signal.SIGTERM)
             else:
                 server.go_on.set()
             status, out, _ = ended(tool)
-            terminal.close()
-            lines = re.findall(r"\r([^\r\n]*)\x1b\[K", terminal.text)
+            lines = re.findall(r"\r([^\r\n]*)\x1b\[K", terminal.read())
             check(all(len(line) < 80 for line in lines), f"too long: {lines}")
             check(lines[-1] == "", f"a line stays: {lines}")
-            check(status == (-signal.SIGTERM if signalled else 0), f"{status} {terminal.text!r}")
+            check(status == (-signal.SIGTERM if signalled else 0), f"{status} {terminal.read()!r}")
             check("%" not in out.decode(), "it is on standard output")
-            mixed = re.search(r'[^\n](?<!\r\x1b\[K)\{"level', terminal.text)
-            check(mixed is None, f"lines mix: {terminal.text!r}")
+            mixed = re.search(r'[^\n](?<!\r\x1b\[K)\{"level', terminal.read())
+            check(mixed is None, f"lines mix: {terminal.read()!r}")
     expect_whole(path)
 
 
-def test_a_pipe_shows_no_progress_and_a_terminal_gets_no_snapshot(member, folder):
-    path = os.path.join(folder, "a.db")
+def test_a_pipe_shows_no_progress_and_a_terminal_gets_no_snapshot(member, folder, path):
     with Half(whole(member, folder)) as server:
         tool = begin(server.endpoint, path)
         server.half_sent.wait(30)
@@ -354,14 +334,12 @@ def test_a_pipe_shows_no_progress_and_a_terminal_gets_no_snapshot(member, folder
         status, out, errors = ended(tool)
         check(status == 0 and b"\r" not in out + errors and b"%" not in out + errors, f"{status} {out} {errors}")
         check(all(line.startswith(b"{") for line in errors.splitlines()), f"{errors}")
-    terminal = Terminal()
-    tool = begin(member.endpoint, "-", stdout=terminal.theirs)
-    terminal.close_theirs()
+    terminal = Terminal(KEDGECTL, f"--endpoints={member.endpoint}", "snapshot", "save", "-", stderr=subprocess.PIPE, text=False)
+    tool = terminal.process
     errors = tool.stderr.read()
     check(tool.wait() == 5 and b"snapshot to a terminal" in errors, f"{tool.returncode} {errors}")
     tool.stderr.close()
-    terminal.close()
-    check(terminal.text == "", "it got something")
+    check(terminal.read() == "", "it got something")
 
 
 def test_only_a_plain_file_is_replaced(member, folder):
@@ -370,12 +348,3 @@ def test_only_a_plain_file_is_replaced(member, folder):
     status, _, errors = save(member.endpoint, os.path.join(folder, "none", "a.db"))
     check(status == 5 and b"no such file or directory" in errors, f"{status} {errors}")
     check(os.listdir(folder) == [], str(os.listdir(folder)))
-
-
-def prepare(member):
-    with Stubs(member) as s:
-        for i in range(24):
-            s.kv.Put(pb.PutRequest(key=b"big%d" % i, value=os.urandom(1000000)), timeout=20)
-
-
-on_one_member(tally.scenarios(globals()), prepare, folders=True)

@@ -5,18 +5,18 @@ import concurrent.futures
 import hashlib
 import os
 import shutil
-import threading
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
-from harness import tally
 from harness.cluster import Stubs
-from harness.member import on_one_member
 from harness.programs import kedgectl, kedgeutl
+from harness.subjects.backup import put_some
 from harness.tally import check
+from harness.writer import Writer
 
 STALL_S = 30
 
@@ -25,42 +25,26 @@ def save(endpoint, path, *flags):
     return kedgectl(*flags, "snapshot", "save", path, endpoints=endpoint)
 
 
-def fill(member, megabytes):
-    with Stubs(member) as s:
-        for i in range(megabytes):
-            s.kv.Put(pb.PutRequest(key=b"big%d" % i, value=os.urandom(1000000)), timeout=20)
-
-
-def test_a_backup_beside_writes_is_of_one_moment(member, folder):
+def test_a_backup_beside_writes_is_of_one_moment(member, folder, stack):
     """Each txn writes two keys with one value: a backup has both or none."""
-    stop = threading.Event()
+    def write(n):
+        puts = [pb.RequestOp(request_put=pb.PutRequest(key=k, value=b"%d" % n)) for k in (b"left", b"right")]
+        s.kv.Txn(pb.TxnRequest(success=puts), timeout=60)
 
-    def write():
-        with Stubs(member) as s:
-            n = 0
-            while not stop.is_set():
-                n += 1
-                puts = [pb.RequestOp(request_put=pb.PutRequest(key=k, value=b"%d" % n)) for k in (b"left", b"right")]
-                s.kv.Txn(pb.TxnRequest(success=puts), timeout=10)
-
-    fill(member, 20)
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
-        for i in range(3):
-            path = os.path.join(folder, f"{i}.db")
-            status, out, errors = save(member.endpoint, path)
-            check(status == 0 and out == f"Snapshot saved at {path}\nServer version 3.7.0\n", f"{status} {out} {errors}")
-            check(os.stat(path).st_mode & 0o777 == 0o600, "others may read it")
-            status, out, errors = kedgeutl("snapshot", "status", path)
-            check(status == 0, f"{out} {errors}")
-            with open(path, "rb") as f:
-                content = f.read()
-            check(hashlib.sha256(content[:-32]).digest() == content[-32:], "the checksum is wrong")
-            check(content.count(b"\x0a\x04left") == content.count(b"\x0a\x05right"), "half of a txn")
-    finally:
-        stop.set()
-        writer.join()
+    put_some(member, 20, 1000000)
+    s = stack.enter_context(Stubs(member))
+    stack.enter_context(Writer(write, pause=0)).wait_for_more(1)
+    for i in range(3):
+        path = os.path.join(folder, f"{i}.db")
+        status, out, errors = save(member.endpoint, path)
+        check(status == 0 and out == f"Snapshot saved at {path}\nServer version 3.7.0\n", f"{status} {out} {errors}")
+        check(os.stat(path).st_mode & 0o777 == 0o600, "others may read it")
+        status, out, errors = kedgeutl("snapshot", "status", path)
+        check(status == 0, f"{out} {errors}")
+        with open(path, "rb") as f:
+            content = f.read()
+        check(hashlib.sha256(content[:-32]).digest() == content[-32:], "the checksum is wrong")
+        check(content.count(b"\x0a\x04left") == content.count(b"\x0a\x05right"), "half of a txn")
 
 
 class Server(stubs.MaintenanceServicer):
@@ -80,8 +64,10 @@ class Server(stubs.MaintenanceServicer):
             yield message
 
 
+@pytest.mark.quick
 def test_what_is_cut_or_damaged_is_not_kept(member, folder):
     """PR11896: a stream that ends before its checksum is no backup."""
+    put_some(member)
     good = os.path.join(folder, "good.db")
     check(save(member.endpoint, good)[0] == 0, "it was not saved")
     with open(good, "rb") as f:
@@ -119,7 +105,7 @@ def test_an_older_backup_stays_when_a_new_one_fails(member, folder):
 
 
 def test_a_client_that_takes_nothing_is_cut_and_the_next_one_served(member, folder):
-    fill(member, 10)
+    put_some(member, 30, 1000000)
     with grpc.insecure_channel(member.endpoint, options=[("grpc.use_local_subchannel_pool", 1)]) as channel:
         stalled = stubs.MaintenanceStub(channel).Snapshot(pb.SnapshotRequest())
         next(stalled)
@@ -136,8 +122,8 @@ def test_a_client_that_takes_nothing_is_cut_and_the_next_one_served(member, fold
             check(error.code() == grpc.StatusCode.CANCELLED, f"{error.code()} {error.details()}")
 
 
-def test_a_server_stops_beside_a_backup_that_nobody_takes(member, folder):
-    fill(member, 10)
+def test_a_server_stops_beside_a_backup_that_nobody_takes(member):
+    put_some(member, 30, 1000000)
     with grpc.insecure_channel(member.endpoint, options=[("grpc.use_local_subchannel_pool", 1)]) as channel:
         stalled = stubs.MaintenanceStub(channel).Snapshot(pb.SnapshotRequest())
         next(stalled)
@@ -147,7 +133,9 @@ def test_a_server_stops_beside_a_backup_that_nobody_takes(member, folder):
     member.start()
 
 
+@pytest.mark.quick
 def test_status_names_the_place_of_damage(member, folder):
+    put_some(member)
     path = os.path.join(folder, "damage.db")
     check(save(member.endpoint, path)[0] == 0, "it was not saved")
     with open(path, "rb") as f:
@@ -166,7 +154,8 @@ def test_status_names_the_place_of_damage(member, folder):
     check(kedgeutl("snapshot", "status", path) == (1, "", "Error: invalid database\n"), "junk")
 
 
-def test_archives_and_pipes_are_named_as_such(member, folder):
+@pytest.mark.quick
+def test_archives_and_pipes_are_named_as_such(folder):
     causes = {f"{folder}/pipe": "a snapshot cannot be read from a pipe"}
     os.mkfifo(f"{folder}/pipe")
     with open(f"{folder}/backup.db", "wb") as f:
@@ -178,6 +167,3 @@ def test_archives_and_pipes_are_named_as_such(member, folder):
         for command in (["snapshot", "status", path], ["snapshot", "restore", path, "--dry-run"], ["hashkv", path]):
             status, _, errors = kedgeutl(*command)
             check(status == 1 and f"{path}: {cause}" in errors, f"{command}: {status} {errors}")
-
-
-on_one_member(tally.scenarios(globals()), folders=True)

@@ -3,22 +3,30 @@ has versions and locks. `tests/prove object-storage` builds it, and runs this wi
 
 import json
 import os
-import random
 import re
-import subprocess
-import tempfile
 
-from harness.subjects import bucket_errors
+import pytest
+
+from harness import versitygw
 from harness.fakes import buckets
-from harness import tally, versitygw
-from harness.subjects.backup import put_some
-from harness.clients.gateway import b64, post
 from harness.member import Member
-from harness.programs import KEDGEUTL, has_sanitizer, kedgectl, kedgeutl, said
+from harness.programs import KEDGECTL, begin, has_sanitizer, kedgectl, kedgeutl, said
+from harness.subjects import bucket_errors
+from harness.subjects.backup import put_some
 from harness.tally import check, check_equal, wait_for
 
 MB = int(os.environ.get("BUCKET_MB", 40))
 MEMORY_KB = 64 << 10
+
+
+@pytest.fixture
+def store(folder, stack):
+    if not versitygw.is_built():
+        pytest.skip("versitygw is not built (tests/interop/build.sh versitygw)")
+    gateway = versitygw.Gateway(folder)
+    stack.callback(gateway.close)
+    buckets.keep_to(gateway, **buckets.keys())
+    return gateway
 
 
 def backing_up(store, target, *flags):
@@ -27,71 +35,55 @@ def backing_up(store, target, *flags):
     return member.start()
 
 
-def peak_kb(member):
-    with open(f"/proc/{member.process.pid}/status") as status:
-        return next(int(line.split()[1]) for line in status if line.startswith("VmHWM:"))
-
-
-def test_a_large_backup_takes_little_memory(store, folder):
+@pytest.mark.timeout(600 + MB)
+def test_a_large_backup_takes_little_memory(store):
     store.make("large")
     member = backing_up(store, "s3://large/folder")
-    try:
-        value = b64(random.randbytes(500000).hex())
-        for i in range(MB):
-            post(member, "kv/put", {"key": b64(f"fill/{i}"), "value": value})
-        said(member, "compact", str(MB // 2))  # and a commit of all of it
-        with open(f"/proc/{member.process.pid}/clear_refs", "w") as refs:
-            refs.write("5")  # the peak is counted anew
-        before = member.anonymous_kb()
-        taken = [0]
+    put_some(member, MB, 1000000)
+    said(member, "compact", str(MB // 2))  # and a commit of all of it
+    with open(f"/proc/{member.process.pid}/clear_refs", "w") as refs:
+        refs.write("5")  # the peak is counted anew
+    before = member.anonymous_kb()
+    taken = [0]
 
-        def took():
-            taken[0] = max(taken[0], member.anonymous_kb() - before)
-            return running.poll() is not None
+    def took():
+        taken[0] = max(taken[0], member.anonymous_kb() - before)
+        return running.poll() is not None
 
-        running = subprocess.Popen([os.path.join(os.path.dirname(member.program), "kedgectl"), f"--endpoints={member.endpoint}",
-                                    "backup", "now"], stdout=subprocess.PIPE, text=True)
-        wait_for("the backup", took, 3600)
-        check_equal("the backup", running.returncode, 0)
-        print(f"{MB} MB: {taken[0] >> 10} MiB of memory more than before", flush=True)
-        check(has_sanitizer() or taken[0] < MEMORY_KB, f"{taken[0]} KB more than before")
-        note = json.loads(said(member, "backup", "list", "-w", "json"))["backups"][0]
-        url = f"s3://large/folder/{note['name']}"
-        result = kedgeutl("snapshot", "status", url, "-w", "json", env=member.environment, timeout=3600)
-        check(result.status == 0 and json.loads(result.out)["revision"] == note["revision"], result)
-        check_equal("verify", kedgectl("backup", "verify", endpoints=member.endpoint, timeout=3600).status, 0)
-    finally:
-        member.close()
+    running = begin(KEDGECTL, f"--endpoints={member.endpoint}", "backup", "now", stderr=None)
+    wait_for("the backup", took, 3600)
+    check_equal("the backup", running.returncode, 0)
+    print(f"{MB} MB: {taken[0] >> 10} MiB of memory more than before", flush=True)
+    check(has_sanitizer() or taken[0] < MEMORY_KB, f"{taken[0]} KB more than before")
+    note = json.loads(said(member, "backup", "list", "-w", "json"))["backups"][0]
+    url = f"s3://large/folder/{note['name']}"
+    result = kedgeutl("snapshot", "status", url, "-w", "json", env=member.environment, timeout=3600)
+    check(result.status == 0 and json.loads(result.out)["revision"] == note["revision"], result)
+    check_equal("verify", kedgectl("backup", "verify", endpoints=member.endpoint, timeout=3600).status, 0)
 
 
-def test_errors_at_each_request(store, folder):
+def test_errors_at_each_request(store, stack):
     store.make(buckets.BUCKET)
     between = buckets.Between(store.endpoint)
+    stack.callback(between.close)
     member = backing_up(between, between.url(bucket_errors.FOLDER), "--backup-keep=all", "--backup-compress=zstd")
-    try:
-        put_some(member, count=20)
-        bucket_errors.test_errors_that_pass(member, between)
-        bucket_errors.test_errors_that_last(member, between)
-    finally:
-        member.close()
-        between.close()
+    put_some(member, count=20)
+    bucket_errors.test_errors_that_pass(member, between)
+    bucket_errors.test_errors_that_last(member, between)
 
 
-def test_versions_and_locks(store, folder):
+def test_versions_and_locks(store):
     store.make("locked", x_amz_bucket_object_lock_enabled="true")
     member = backing_up(store, "s3://locked/folder?lock=1d", "--backup-keep=1")
-    try:
-        for _ in range(3):
-            said(member, "backup", "now")
-        listed = json.loads(said(member, "backup", "list", "-w", "json"))["backups"]
-        check_equal("listed", len(listed), 1)
-        check_equal("kept as versions", len(store.versions("locked")), 3)
-        check("the backup bucket has versioning enabled" in member.output(1000), "it is said")
-    finally:
-        member.close()
+    for _ in range(3):
+        said(member, "backup", "now")
+    listed = json.loads(said(member, "backup", "list", "-w", "json"))["backups"]
+    check_equal("listed", len(listed), 1)
+    check_equal("kept as versions", len(store.versions("locked")), 3)
+    check("the backup bucket has versioning enabled" in member.output(1000), "it is said")
 
 
-def test_a_locked_backup_returns_when_its_delete_markers_are_deleted(store, folder):
+def test_a_locked_backup_returns_when_its_delete_markers_are_deleted(store):
     """backup.md "Object Lock"."""
 
     def listed(element):
@@ -103,16 +95,12 @@ def test_a_locked_backup_returns_when_its_delete_markers_are_deleted(store, fold
         return buckets.ask(store.endpoint, "DELETE", f"/hidden/{target}")[0]
 
     def restores():
-        result = subprocess.run([KEDGEUTL, "snapshot", "restore", "s3://hidden/folder", "--dry-run"], capture_output=True, check=False,
-                                env=buckets.environment(store, **buckets.keys()))
-        return result.returncode == 0
+        return kedgeutl("snapshot", "restore", "s3://hidden/folder", "--dry-run").status == 0
 
     store.make("hidden", x_amz_bucket_object_lock_enabled="true")
     member = backing_up(store, "s3://hidden/folder?lock=1d")
-    try:
-        said(member, "backup", "now")
-    finally:
-        member.close()
+    said(member, "backup", "now")
+    member.close()
     for key, _ in listed("Version"):
         check_equal(f"a plain DELETE of {key}", delete(key), 204)
     check(not restores(), "the backup is hidden")
@@ -121,24 +109,7 @@ def test_a_locked_backup_returns_when_its_delete_markers_are_deleted(store, fold
     check(restores(), "the backup is back")
 
 
-def test_what_is_refused_is_told(store, folder):
+def test_what_is_refused_is_told(store):
     member = backing_up(store, "s3://missing/folder")
-    try:
-        result = kedgectl("backup", "now", endpoints=member.endpoint)
-        check(result.status == 1 and "NoSuchBucket" in result.errors, result)
-    finally:
-        member.close()
-
-
-if not versitygw.is_built():
-    tally.skip_all("versitygw is not built (tests/interop/build.sh versitygw)")
-with tempfile.TemporaryDirectory(prefix="kedge-bucket.") as place:
-    gateway = versitygw.Gateway(place)
-    buckets.keep_to(gateway)
-    try:
-        for test in (test_a_large_backup_takes_little_memory, test_errors_at_each_request, test_versions_and_locks,
-                     test_a_locked_backup_returns_when_its_delete_markers_are_deleted, test_what_is_refused_is_told):
-            tally.scenario(test, gateway, place)
-    finally:
-        gateway.close()
-tally.end()
+    result = kedgectl("backup", "now", endpoints=member.endpoint)
+    check(result.status == 1 and "NoSuchBucket" in result.errors, result)

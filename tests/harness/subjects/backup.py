@@ -9,7 +9,8 @@ import subprocess
 
 from harness.clients.metrics_page import metric
 from harness.cluster import Stubs
-from harness.programs import kedgeutl
+from harness.member import Member
+from harness.programs import Result, kedgeutl
 from harness.tally import expect, wait_for
 
 NAME = re.compile(r"kedge-\d{8}T\d{6}Z-r\d+\.db(\.zst)?$")
@@ -56,3 +57,9 @@ def put_some(member, count=30, size=50000):
     with Stubs(member) as s:
         for i in range(count):
             s.put(b"fill/%d" % i, random.randbytes(size // 2).hex().encode())
+
+
+def refused_start(*flags):
+    member = Member(*flags)
+    member.begin()
+    return Result(member.process.wait(60), "", member.output(1000))
