@@ -3,48 +3,39 @@ disk, is brought up to date. The long form, with a judge of everything that clie
 
 import os
 import random
-import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import tally
-from harness.cluster import Cluster, Stubs
-from harness.programs import kedgectl
+from harness.cluster import Stubs, id_of
 from harness.tally import check
+from harness.writer import Writer
 
-PROGRAM = sys.argv[1] if len(sys.argv) > 1 else None
+pytestmark = pytest.mark.flags("--snapshot-count=200")
+
 ROUNDS = int(os.environ.get("CLUSTER_ROUNDS", "3"))
 
 
-class Writer(threading.Thread):
+def start_writer(cluster, name):
     """Puts keys that nobody used before, through one member until it fails, then through another."""
+    chance = random.Random(name)
+    s = Stubs(chance.choice(cluster.members))
 
-    def __init__(self, cluster, name):
-        super().__init__(daemon=True)
-        self.cluster, self.name = cluster, name
-        self.acknowledged, self.stopped = {}, threading.Event()
+    def write(n):
+        nonlocal s
+        key = f"w/{name}/{n}".encode()
+        try:
+            return key, s.put(key, key, 3)
+        except grpc.RpcError:
+            s.close()
+            s = Stubs(chance.choice(cluster.members))
+            raise
 
-    def run(self):
-        n = 0
-        while not self.stopped.is_set():
-            running = self.cluster.running()
-            if not running:
-                time.sleep(0.02)
-                continue
-            with Stubs(random.choice(running)) as s:
-                try:
-                    while not self.stopped.is_set():
-                        key, n = f"w/{self.name}/{n}".encode(), n + 1
-                        self.acknowledged[key] = s.kv.Put(pb.PutRequest(key=key, value=key), timeout=3).header.revision
-                except grpc.RpcError:
-                    time.sleep(0.02)
-
-    def stop(self):
-        self.stopped.set()
-        self.join(30)
+    return Writer(write, pause=0.002, tolerate=grpc.RpcError)
 
 
 class Watcher(threading.Thread):
@@ -53,15 +44,11 @@ class Watcher(threading.Thread):
     def __init__(self, cluster):
         super().__init__(daemon=True)
         self.cluster, self.events, self.stopped, self.failure = cluster, [], threading.Event(), None
-        self.call = None
+        self.call, self.chance = None, random.Random(1)
 
     def run(self):
         while not self.stopped.is_set() and self.failure is None:
-            running = self.cluster.running()
-            if not running:
-                time.sleep(0.02)
-                continue
-            with Stubs(random.choice(running)) as s:
+            with Stubs(self.chance.choice(self.cluster.members)) as s:
                 try:
                     self.watch(s)
                 except grpc.RpcError:
@@ -117,12 +104,13 @@ def judge(cluster, writers, watcher):
         rows = {kv.key: kv.mod_revision for kv in s.kv.Range(pb.RangeRequest(key=b"w/", range_end=b"w0"), timeout=60).kvs}
     for writer in writers:
         check(writer.acknowledged, f"writer {writer.name} got nothing done")
-        for key, at in writer.acknowledged.items():
+        for key, at in writer.acknowledged.values():
             check(rows.get(key) == at, f"{key} was acknowledged at {at}, found at {rows.get(key)}")
             check(seen.get(key) == at, f"{key} was acknowledged at {at}, the watch saw {seen.get(key)}")
     cluster.same_hash()
 
 
+@pytest.mark.quick
 def test_written_through_one_seen_through_all(cluster):
     for i, member in enumerate(cluster.members):
         with Stubs(member) as s:
@@ -136,27 +124,21 @@ def test_written_through_one_seen_through_all(cluster):
     cluster.same_hash()
 
 
-def test_kills_lose_nothing(cluster):
+def test_kills_lose_nothing(cluster, stack):
     watcher = Watcher(cluster)
     watcher.start()
+    stack.callback(watcher.stop)
     for i in range(ROUNDS):
-        writers = [Writer(cluster, f"{i}.{n}") for n in range(4)]
-        for writer in writers:
-            writer.start()
-        time.sleep(0.3)
+        writers = [stack.enter_context(start_writer(cluster, f"{i}.{n}")) for n in range(4)]
+        writers[0].wait_for_more(50)
         victims = [[cluster.leader()], [random.choice(cluster.members)], cluster.members][i % 3]
-        for victim in victims:
-            victim.kill()
+        cluster.kill(*victims)
         time.sleep(1.5)
-        for victim in victims:
-            victim.begin()
-        for victim in victims:
-            victim.wait_ready()
+        cluster.start(*victims)
         time.sleep(0.3)
         for writer in writers:
             writer.stop()
         judge(cluster, writers, watcher)
-    watcher.stop()
 
 
 def test_a_lease_outlives_its_leader(cluster):
@@ -180,15 +162,8 @@ def test_a_lease_outlives_its_leader(cluster):
 
 
 def write_many(cluster, count):
-    def some(part):
-        with Stubs(cluster.running()[0]) as s:
-            for i in range(part, count, 16):
-                s.kv.Put(pb.PutRequest(key=b"many/%d" % (i % 500), value=b"x" * 200), timeout=30)
-    threads = [threading.Thread(target=some, args=(part,)) for part in range(16)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
+    with Stubs(cluster.running()[0]) as s, ThreadPoolExecutor(16) as pool:
+        list(pool.map(lambda i: s.put(b"many/%d" % (i % 500), b"x" * 200), range(count)))
 
 
 def test_who_was_away_is_brought_up_to_date(cluster):
@@ -221,41 +196,18 @@ def test_no_quorum_no_answer(cluster):
 def test_a_lost_disk_is_replaced_through_a_learner(cluster):
     """The member that lost it is removed, and a new one takes its place."""
     lost = next(m for m in cluster.members if m is not cluster.leader())
+    identity = f"{id_of(lost):x}"
     lost.kill()
-    rest = ",".join(m.endpoint for m in cluster.members if m is not lost)
-
-    def change(*arguments):
-        end = time.monotonic() + 60
-        while True:
-            status, out, err = kedgectl("member", *arguments, endpoints=rest)
-            if status == 0 or time.monotonic() > end:
-                check(status == 0, f"member {' '.join(arguments)}: {err}")
-                return out
-            time.sleep(0.2)
-
-    listed = change("list")
-    identity = next(line.split(",")[0].strip() for line in listed.splitlines() if f", {lost.name}, " in line)
-    change("remove", identity)
     cluster.members.remove(lost)
-    lost.close()
+    cluster.change("remove", identity)
     write_many(cluster, 500)
     joining = cluster.joining()
-    added = change("add", joining.name, "--learner", f"--peer-urls={joining.peer_url}")
+    added = cluster.change("add", joining.name, "--learner", f"--peer-urls={joining.peer_url}")
     identity = added.split("Member")[1].split()[0]
     joining.begin()
     cluster.members.append(joining)
-    change("promote", identity)
+    cluster.change("promote", identity)
     joining.wait_ready()
     cluster.same_hash()
     left = [name for name in os.listdir(os.path.join(joining.data, "member", "snap")) if "tmp" in name]
     check(not left, f"left of the transfer: {left}")
-
-
-def main():
-    with Cluster(3, "--snapshot-count=200", program=PROGRAM) as cluster:
-        cluster.start()
-        tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    tally.end()
-
-
-main()

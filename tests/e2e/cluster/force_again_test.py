@@ -1,6 +1,7 @@
 """A member of two starts with --force-new-cluster twice in a row: because the flag was forgotten, or for a second failover."""
 
-from harness import tally
+import pytest
+
 from harness.cluster import Cluster
 from harness.programs import ctl, said
 from harness.tally import check, check_equal, wait_for
@@ -12,7 +13,7 @@ def size(member):
     return len(said(member, "member", "list").splitlines())
 
 
-def test_a_forgotten_flag_removes_no_member(cluster):
+def check_a_forgotten_flag_removes_no_member(cluster):
     survivor = cluster.start().members[0]
     survivor.stop()
     survivor.flags.append("--force-new-cluster")
@@ -26,7 +27,7 @@ def test_a_forgotten_flag_removes_no_member(cluster):
     check_equal("members", size(survivor.start()), 2)
 
 
-def test_without_a_peer_the_member_exits_and_names_the_choices(cluster):
+def check_without_a_peer_the_member_exits_and_names_the_choices(cluster):
     survivor, peer = cluster.members
     peer.kill()
     survivor.kill()
@@ -36,14 +37,14 @@ def test_without_a_peer_the_member_exits_and_names_the_choices(cluster):
     check("remove the setting" in survivor.output(1) and "KEDGE_REPEAT_FORCE_NEW_CLUSTER" in survivor.output(1), survivor.output(1))
 
 
-def test_an_agent_can_force_again(cluster):
+def check_an_agent_can_force_again(cluster):
     survivor = cluster.members[0]
     survivor.environment["KEDGE_REPEAT_FORCE_NEW_CLUSTER"] = "true"
     check_equal("members", size(survivor.start()), 1)
     check_equal("the key", said(survivor, "get", "k"), "k\nv\n")
 
 
-def test_a_restart_for_a_repair_does_not_force_again(cluster):
+def check_a_restart_for_a_repair_does_not_force_again(cluster):
     survivor = cluster.members[0]
     said(survivor, "member", "add", "learner", "--learner", f"--peer-urls={cluster.members[1].peer_url}")
     with open(f"{survivor.data}/member/snap/db", "wb"):
@@ -52,6 +53,10 @@ def test_a_restart_for_a_repair_does_not_force_again(cluster):
     check_equal("members", size(survivor.wait_ready()), 2)
 
 
-with Cluster(1) as one:
-    tally.in_turn(tally.scenarios(globals()), one, state=one.last_words)
-tally.end()
+@pytest.mark.quick
+def test_a_second_forced_start():
+    cluster = Cluster(1)
+    check_a_forgotten_flag_removes_no_member(cluster)
+    check_without_a_peer_the_member_exits_and_names_the_choices(cluster)
+    check_an_agent_can_force_again(cluster)
+    check_a_restart_for_a_repair_does_not_force_again(cluster)

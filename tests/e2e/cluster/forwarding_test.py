@@ -7,19 +7,21 @@ import glob
 import json
 import os
 import signal
-import tempfile
-import threading
 import urllib.request
 from pathlib import Path
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness import certificates, programs, tally
 from harness.clients import gateway
 from harness.clients.entry_points import Caller
-from harness.cluster import Cluster, Stubs, put
+from harness.cluster import Cluster, Stubs, id_of, put
 from harness.tally import check, check_equal, wait_for
+from harness.writer import Writer
+
+pytestmark = pytest.mark.exposed
 
 CAUSE = "data files were deleted or moved"
 PUT = "/etcdserverpb.KV/Put"
@@ -40,11 +42,6 @@ def broken(*members):
     for member in members:
         if member.running():
             member.wait_ready()
-
-
-def id_of(member):
-    with Stubs(member) as s:
-        return s.maintenance.Status(pb.StatusRequest(), timeout=60).header.member_id
 
 
 def watch_of(s, key):
@@ -166,18 +163,15 @@ def test_without_a_target_clients_get_the_cause_and_reconnect(cluster):
         s.channel.unsubscribe(states.append)
 
 
-def write_until(member, prefix, stop):
-    acknowledged, number = set(), 0
-    with Stubs(member) as s:
-        while not stop.wait(0.002):
-            number += 1
-            with contextlib.suppress(grpc.RpcError):
-                s.put(key := b"w/%d/%d" % (prefix, number))
-                acknowledged.add(key)
-    return acknowledged
+def start_writer(s, prefix):
+    def write(number):
+        s.put(key := b"w/%d/%d" % (prefix, number))
+        return key
+
+    return Writer(write, pause=0.002, tolerate=grpc.RpcError)
 
 
-def test_a_second_fault_loses_and_repeats_no_write():
+def test_a_second_fault_loses_and_repeats_no_write(stack):
     """The member that gets the calls stops, crashes, loses its files and hangs, in turn. Then the leader hangs."""
     @contextlib.contextmanager
     def signaled(target, number):
@@ -190,31 +184,39 @@ def test_a_second_fault_loses_and_repeats_no_write():
             target.start()
 
     faults = [broken, *(lambda target, n=n: signaled(target, n) for n in (signal.SIGTERM, signal.SIGKILL, signal.SIGSTOP))]
-    with Cluster(5, "--unsafe-no-fsync") as cluster, concurrent.futures.ThreadPoolExecutor() as pool, contextlib.ExitStack() as stack:
-        member, stop = cluster.start().leader(), threading.Event()
-        by_id = {id_of(m): m for m in cluster.members}
-        stack.callback(stop.set)
-        writers = [pool.submit(write_until, member, prefix, stop) for prefix in range(3)]
-        with broken(member), Stubs(member) as s:
-            for fault in faults:
-                watch, server = watch_of(s, b"quiet")
-                with fault(by_id[server]):
-                    check_equal("the end of the watch", watch.code(), grpc.StatusCode.UNAVAILABLE)
-                    wait_for("a write", lambda: s.kv.Put.future(pb.PutRequest(key=b"k"), timeout=60).exception() is None)
-            check("has moved" in watch.details(), f"the watch stayed until the hung member timed out: {watch.details()}")
-            watch, server = watch_of(s, b"k")
-            leader = next(m for m in cluster.members if m not in (member, by_id[server]))
-            wait_for("a transfer", lambda: programs.ctl(cluster.leader(), "move-leader", leader.name).status == 0)
-            with signaled(leader, signal.SIGSTOP):
+    cluster = Cluster(5, "--unsafe-no-fsync").start()
+    member = cluster.leader()
+    by_id = {id_of(m): m for m in cluster.members}
+    writers = [stack.enter_context(start_writer(stack.enter_context(Stubs(member)), prefix)) for prefix in range(3)]
+    with broken(member), Stubs(member) as s:
+        for fault in faults:
+            watch, server = watch_of(s, b"quiet")
+            with fault(by_id[server]):
+                check_equal("the end of the watch", watch.code(), grpc.StatusCode.UNAVAILABLE)
                 wait_for("a write", lambda: s.kv.Put.future(pb.PutRequest(key=b"k"), timeout=60).exception() is None)
-                check(next(watch).events, "the watch got no event after an election")
-            stop.set()
-            acknowledged = set().union(*(writer.result() for writer in writers))
-            versions = {kv.key: kv.version for kv in s.kv.Range(pb.RangeRequest(key=b"w/", range_end=b"w0")).kvs}
-            check_equal("lost writes", acknowledged - set(versions), set())
-            check_equal("how often each write was applied", set(versions.values()), {1})
-            watch, _ = watch_of(s, b"quiet")
-            check_equal("the exit status with a forwarded stream", member.stop(), -signal.SIGTERM)
+        check("has moved" in watch.details(), f"the watch stayed until the hung member timed out: {watch.details()}")
+        watch, server = watch_of(s, b"k")
+        leader = next(m for m in cluster.members if m not in (member, by_id[server]))
+        wait_for("a transfer", lambda: programs.ctl(cluster.leader(), "move-leader", leader.name).status == 0)
+        with signaled(leader, signal.SIGSTOP):
+            wait_for("a write", lambda: s.kv.Put.future(pb.PutRequest(key=b"k"), timeout=60).exception() is None)
+            check(next(watch).events, "the watch got no event after an election")
+        for writer in writers:
+            writer.stop()
+        acknowledged = set().union(*(writer.acknowledged.values() for writer in writers))
+        versions = {kv.key: kv.version for kv in s.kv.Range(pb.RangeRequest(key=b"w/", range_end=b"w0")).kvs}
+        check_equal("lost writes", acknowledged - set(versions), set())
+        check_equal("how often each write was applied", set(versions.values()), {1})
+        watch, _ = watch_of(s, b"quiet")
+        check_equal("the exit status with a forwarded stream", member.stop(), -signal.SIGTERM)
+
+
+@pytest.fixture
+def authority(directory):
+    ca = certificates.Authority(directory)
+    for name, subject in (("server", None), ("root", None), ("ann", None), ("spaced", "/CN=root "), ("nameless", "/O=none")):
+        ca.sign(name, subject=subject)
+    return ca
 
 
 def add_users(ctl):
@@ -267,16 +269,3 @@ def test_credentials_from_tls_stay_off_a_plain_peer_connection(authority):
             for program in [programs.KEDGECTL, *filter(programs.is_there, [programs.ETCDCTL])] * 4:
                 moved = programs.run(program, *identity, endpoints, "--user=root:pw", "put", "k", "v")
                 check(moved.status == 0, f"{program} did not move to the other member: {moved}")
-
-
-with Cluster(3) as three:
-    tally.in_turn([test_the_peer_port_takes_no_call_without_a_permit, test_every_kind_of_call_is_served, test_a_wait_for_a_lock_continues,
-                   test_without_a_target_clients_get_the_cause_and_reconnect, test_the_member_counts_as_down_in_a_removal],
-                  three.start(), state=three.last_words)
-tally.scenario(test_a_second_fault_loses_and_repeats_no_write)
-with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory:
-    ca = certificates.Authority(directory)
-    for file_name, subject in (("server", None), ("root", None), ("ann", None), ("spaced", "/CN=root "), ("nameless", "/O=none")):
-        ca.sign(file_name, subject=subject)
-    tally.in_turn([test_a_forwarded_call_has_its_clients_identity, test_credentials_from_tls_stay_off_a_plain_peer_connection], ca)
-tally.end()

@@ -5,14 +5,10 @@ in what the member does to its files, by the recorder of tests/harness/preload/p
 import os
 import re
 import struct
-import subprocess
 
-import grpc
-from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import tally
 from harness.cluster import Cluster, Stubs
-from harness.programs import has_sanitizer
+from harness.preload import library
 from harness.tally import expect
 
 HEAD = struct.Struct("=IIQQ")
@@ -80,33 +76,17 @@ def judge(trace):
     expect("the store's name", any(name.endswith("/db") and seen.name(name) for name in seen.files), str(seen.loose))
 
 
-def main():
-    if has_sanitizer():
-        tally.skip_all("a sanitizer's runtime cannot be preloaded over")
-    here = os.path.dirname(os.path.abspath(__file__))
-    tools = subprocess.run([os.path.join(here, "powerloss/build")], capture_output=True, text=True, check=True)
+def test_an_image_becomes_durable_in_order():
     cluster = Cluster(3, "--snapshot-count=20", "--max-wals=1", "--snapshot-catchup-entries=1")
-    try:
-        cluster.start()
-        with Stubs(cluster.leader()) as s:
-            for i in range(150):
-                s.kv.Put(pb.PutRequest(key=b"k%d" % (i % 10), value=bytes(1000000)), timeout=20)
-        joining = cluster.joining()
-        trace = os.path.join(joining.folder, "trace")
-        os.mkdir(joining.data, 0o700)
-        joining.environment = {"LD_PRELOAD": os.path.join(tools.stdout.strip(), "record.so"),
-                               "POWERLOSS_ROOT": joining.data, "POWERLOSS_TRACE": trace}
-        cluster.change("add", joining.name, f"--peer-urls={joining.peer_url}")
-        joining.start()
-        cluster.members.append(joining)
-        cluster.same_hash()
-        joining.stop()
-        judge(trace)
-    except (AssertionError, RuntimeError, grpc.RpcError) as error:
-        expect("the run", False, error)
-    finally:
-        cluster.close()
-    tally.end()
-
-
-main()
+    for member in cluster.members:
+        member.environment["KEDGE_TEST_WAL_SEGMENT_BYTES"] = "4MiB"
+    joining = cluster.joining()
+    joining.environment = library.recorder(joining.data)
+    with Stubs(cluster.start().leader()) as s:
+        for i in range(40):
+            s.put(b"k%d" % (i % 10), bytes(1000000))
+    cluster.change("add", joining.name, f"--peer-urls={joining.peer_url}")
+    cluster.members.append(joining.start())
+    cluster.same_hash()
+    joining.stop()
+    judge(f"{joining.data}.trace")

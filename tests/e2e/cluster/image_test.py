@@ -17,19 +17,29 @@ import time
 import urllib.request
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import tally
 from harness.cluster import Cluster, Stubs
-from harness.programs import KEDGEUTL, skip_without_failpoints
+from harness.log import Log
+from harness.programs import KEDGEUTL
 from harness.clients.protobuf_wire import field
-from harness.tally import Skipped, check, until, wait_for
+from harness.tally import check, check_equal, until, wait_for
 
 VALUE = bytes(1000000)
-PUTS = 150  # one segment of the log has 64 MB, and the open one stays
+PUTS = 40  # two checkpoints and several WAL segments
+MANY = 150  # more than the queues and sockets to a paused member hold
 ROUNDS = int(os.environ.get("IMAGE_ROUNDS", "3"))
 STEPS = ["applyBeforeOpenSnapshot", "applyAfterOpenSnapshot", "raftBeforeSaveSnap", "raftBeforeWALSaveSnaphot",
          "raftAfterSaveSnap", "raftAfterWALRelease", "raftBeforeApplySnap", "raftAfterApplySnap"]
+
+
+@pytest.fixture
+def cluster():
+    with Cluster(3, "--snapshot-count=20", "--max-wals=1", "--snapshot-catchup-entries=1", "--quota-backend-bytes=8000000000") as cluster:
+        for member in cluster.members:
+            member.environment["KEDGE_TEST_WAL_SEGMENT_BYTES"] = "4MiB"
+        yield cluster.start()
 
 
 def write(cluster, count=PUTS):
@@ -57,13 +67,13 @@ def check_tidy(member):
     check(not left, f"left behind in the folder: {left}")
 
 
+@pytest.mark.quick
 def test_a_member_that_was_away_gets_an_image(cluster):
     late = cluster.followers()[0]
     before = installed(late)
     late.kill()
     write(cluster)
-    late.begin()
-    late.wait_ready()
+    late.start()
     wait_same(cluster)
     check(installed(late) == before + 1, f"it was brought up to date without an image:\n{late.output()}")
     check_tidy(late)
@@ -77,59 +87,56 @@ def test_a_kill_at_any_moment_of_an_install_leaves_a_member_that_starts(cluster)
     for _ in range(ROUNDS):
         late.kill()
         write(cluster)
+        log = Log(cluster.leader())
         late.begin()
-        time.sleep(random.uniform(0, 1.5))
+        log.wait_for("sending database snapshot", 60)
+        time.sleep(random.uniform(0, 0.2))
         late.kill()
-        late.begin()
-        late.wait_ready()
+        late.start()
         wait_same(cluster)
         check_tidy(late)
 
 
-def test_a_crash_at_each_step_of_an_install_leaves_a_member_that_starts(cluster):
+@pytest.mark.failpoints
+@pytest.mark.parametrize("step", STEPS)
+def test_a_crash_at_each_step_of_an_install_leaves_a_member_that_starts(cluster, step):
     late = cluster.followers()[0]
-    skip_without_failpoints()
-    for step in STEPS:
-        late.kill()
-        write(cluster)
-        late.environment = {"GOFAIL_FAILPOINTS": f"{step}=panic"}
-        late.begin()
-        late.process.wait(60)
-        late.environment = {}
-        late.begin()
-        late.wait_ready()
-        wait_same(cluster)
-        check_tidy(late)
-        write(cluster, 3)
-        wait_same(cluster)
-    return True
+    late.kill()
+    write(cluster)
+    late.environment["GOFAIL_FAILPOINTS"] = f"{step}=panic"
+    late.begin()
+    check_equal("the status of the panic", late.process.wait(60), 2)
+    del late.environment["GOFAIL_FAILPOINTS"]
+    late.start()
+    wait_same(cluster)
+    check_tidy(late)
+    write(cluster, 3)
+    wait_same(cluster)
 
 
+@pytest.mark.failpoints
 def test_a_folder_with_an_image_on_its_way_goes_through_etcds_format(cluster):
     """It crashed between the log's record of an image and the store's new name: kedgeutl export takes the image along, and
     a start that converts the older store takes the image over after it."""
     late = cluster.followers()[0]
-    skip_without_failpoints()
     late.kill()
     write(cluster)
-    late.environment = {"GOFAIL_FAILPOINTS": "raftBeforeApplySnap=panic"}
+    late.environment["GOFAIL_FAILPOINTS"] = "raftBeforeApplySnap=panic"
     late.begin()
-    late.process.wait(60)
-    late.environment = {}
+    check_equal("the status of the panic", late.process.wait(60), 2)
+    del late.environment["GOFAIL_FAILPOINTS"]
     own = late.data + ".kedge"
     os.rename(late.data, own)
     subprocess.run([KEDGEUTL, "export", own, late.data], check=True,
                    stdout=subprocess.DEVNULL, timeout=60)
     snap = os.path.join(late.data, "member", "snap")
     check(any(n.endswith(".snap.db") for n in os.listdir(snap)), f"no image: {os.listdir(snap)}")
-    late.begin()
-    late.wait_ready()
+    late.start()
     wait_same(cluster)
     check("recovering from a received snapshot" in late.output(1000), late.output())
     for name in [n for n in os.listdir(snap) if n.startswith("db.etcd.")]:
         os.unlink(os.path.join(snap, name))
     check_tidy(late)
-    return True
 
 
 def traced(path):
@@ -153,18 +160,17 @@ def traced(path):
 def test_the_steps_become_durable_in_their_order(cluster):
     """etcd#22340 / PR22314: each file's name is durable before the next step says that it is there."""
     if shutil.which("strace") is None:
-        raise Skipped("no strace")
+        pytest.skip("no strace")
     late = cluster.followers()[0]
     late.kill()
     write(cluster)
     record = os.path.join(late.folder, "trace")
-    late.begin()
-    tracer = subprocess.Popen(["strace", "-f", "-y", "-qq", "-e", "trace=rename,renameat,renameat2,fsync,fdatasync",
-                               "-p", str(late.process.pid), "-o", record], stderr=subprocess.DEVNULL)
-    late.wait_ready()
+    # With -D, the member stays this process's child. LeakSanitizer does not work under a tracer.
+    late.under = ["strace", "-D", "-f", "-y", "-qq", "-e", "trace=rename,renameat,renameat2,fsync,fdatasync", "-o", record]
+    late.environment["LSAN_OPTIONS"] = "detect_leaks=0"
+    late.start()
     wait_same(cluster)
     late.stop()
-    tracer.wait(10)
     folder = os.path.realpath(os.path.join(late.data, "member", "snap"))
     steps = traced(record)
 
@@ -182,31 +188,30 @@ def test_the_steps_become_durable_in_their_order(cluster):
     store = after(log, "rename", lambda n: n.endswith("/db"))
     after(store, "sync", lambda n: n == folder)
     check(not any(kind == "rename" and name.endswith("/db") for kind, name in steps[:log]), "the store came before the log")
-    return True
 
 
+@pytest.mark.failpoints
 def test_a_second_image_comes_while_the_first_is_installed(cluster):
     """etcd#20271 / PR20553, etcd#18055: the earlier one is finished or dropped, and the later one counts."""
     late = cluster.followers()[0]
-    skip_without_failpoints()
     late.kill()
     write(cluster)
-    late.environment = {"GOFAIL_FAILPOINTS": "applyAfterOpenSnapshot=sleep(3000)"}
+    late.environment["GOFAIL_FAILPOINTS"] = "applyAfterOpenSnapshot=sleep(3000)"
     late.begin()
     wait_for("an image", lambda: '"msg":"applying snapshot"' in late.output(5))
     write(cluster)
-    late.environment = {}
+    del late.environment["GOFAIL_FAILPOINTS"]
     late.wait_ready()
     wait_same(cluster)
     check_tidy(late)
-    return True
 
 
-def test_a_watcher_across_an_image_sees_each_revision_once(cluster):
+def test_a_watcher_across_an_image_sees_each_revision_once(cluster, stack):
     late = cluster.followers()[0]
     with Stubs(late) as s:
         start = s.kv.Range(pb.RangeRequest(key=b"x"), timeout=5).header.revision + 1
         done = threading.Event()
+        stack.callback(done.set)
 
         def requests():
             yield pb.WatchRequest(create_request=pb.WatchCreateRequest(
@@ -219,7 +224,7 @@ def test_a_watcher_across_an_image_sees_each_revision_once(cluster):
         late.process.send_signal(signal.SIGSTOP)
         try:
             with Stubs(cluster.leader()) as leader:
-                for i in range(PUTS):
+                for i in range(MANY):
                     last = leader.kv.Put(pb.PutRequest(key=b"w%d" % (i % 10), value=VALUE), timeout=20).header.revision
         finally:
             late.process.send_signal(signal.SIGCONT)
@@ -227,13 +232,12 @@ def test_a_watcher_across_an_image_sees_each_revision_once(cluster):
             try:
                 response = next(call)
             except grpc.RpcError as error:  # a member that is behind for a request timeout ends its watches
-                check("its data is behind" in error.details(), error)
+                check("its data is behind" in error.details() or "the stream has moved to another member" in error.details(), error)
                 wait_for("the image", lambda: installed(late) > before)
                 call = s.watch.Watch(requests())
                 continue
             check(not response.canceled, f"the watch was cancelled: {response.cancel_reason}")
             seen += [event.kv.mod_revision for event in response.events]
-        done.set()
         call.cancel()
     check(seen == list(range(start, last + 1)), f"from {start} to {last} were seen: {seen[:5]}...{seen[-5:]}")
     check(installed(late) == before + 1, "it caught up without an image")
@@ -260,20 +264,13 @@ def test_a_leader_stops_while_the_receiver_takes_nothing(cluster):
     late, leader = cluster.followers()[0], cluster.leader()
     late.kill()
     with Stubs(leader) as s:
-        for i in range(PUTS):
+        for i in range(MANY):
             s.kv.Put(pb.PutRequest(key=b"k%d" % i, value=VALUE), timeout=20)
     late.begin()
     check(until(lambda: "sending database snapshot" in leader.output(3), 30, 0.001), f"no image was sent:\n{leader.output()}")
     late.process.send_signal(signal.SIGSTOP)
-    try:
-        time.sleep(0.2)
-        leader.process.send_signal(signal.SIGTERM)
-        try:
-            leader.process.wait(20)
-        except subprocess.TimeoutExpired:
-            check(False, "it is still there after 20 s")
-    finally:
-        late.process.send_signal(signal.SIGCONT)
+    time.sleep(0.2)
+    leader.stop(20)
     check(not installed(late), "all of the image was there before it stopped")
 
 
@@ -301,13 +298,3 @@ def test_an_image_whose_sender_goes_while_it_is_saved_leaves_nothing(cluster):
           "it goes on and on")
     time.sleep(0.2)
     check_tidy(member)
-
-
-def on_a_cluster(test):
-    with Cluster(3, "--snapshot-count=20", "--max-wals=1", "--snapshot-catchup-entries=1", "--quota-backend-bytes=8000000000") as cluster:
-        tally.scenario(lambda: test(cluster.start()), name=test.__name__, state=cluster.last_words)
-
-
-for each in tally.scenarios(globals()):
-    on_a_cluster(each)
-tally.end()

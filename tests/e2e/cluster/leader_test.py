@@ -1,18 +1,19 @@
 """What clients of three members are told while leadership moves or there is none: who waits, for how long, with which
 words; leases through followers; a leader that is asked to stop hands over first."""
 
-import os
+import itertools
 import signal
-import sys
 import threading
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness import tally
-from harness.cluster import Cluster, Stubs
+from harness.cluster import Stubs, put
 from harness.tally import expect, wait_for
+from harness.writer import Writer
 
 
 def failure(call):
@@ -48,6 +49,7 @@ def test_leases_through_any_member(cluster):
         expect("a lease that nobody renews ends", tally.until(lambda: s.kv.Range(pb.RangeRequest(key=b"leased"), timeout=10).count == 0, 7, 0.1))
 
 
+@pytest.mark.quick
 def test_all_keys_of_a_lease_through_any_member(cluster):
     """However long the leader's answer to the member that was asked is: more than a mebibyte here."""
     keys = [b"%03d" % i + b"x" * 20000 for i in range(100)]
@@ -74,7 +76,6 @@ def test_a_lease_lives_on_when_its_leader_dies(cluster):
             ttl = keepalive(s, lease)
             expect("a keepalive after the leader's death", ttl == 3, ttl)
             time.sleep(0.5)
-    leader.start()
 
 
 # --- another leader ---
@@ -83,33 +84,18 @@ def test_a_lease_lives_on_when_its_leader_dies(cluster):
 def test_a_leader_that_is_stopped_hands_over_first(cluster):
     leader = cluster.leader()
     other = cluster.followers()[0]
-    gaps, stopped = [], threading.Event()
-
-    def write():
-        last = time.monotonic()
-        with Stubs(other) as s:
-            while not stopped.is_set():
-                s.put(b"k")
-                gaps.append(time.monotonic() - last)
-                last = time.monotonic()
-
-    writer = threading.Thread(target=write)
-    writer.start()
-    time.sleep(0.3)
-    leader.stop()
-    time.sleep(0.3)
-    stopped.set()
-    writer.join()
+    with Stubs(other) as s, Writer(lambda _: s.put(b"k") and time.monotonic(), pause=0) as writer:
+        writer.wait_for_more(100)
+        leader.stop()
+        writer.wait_for_more(100)
+    gaps = [after - before for before, after in itertools.pairwise(writer.acknowledged.values())]
     text = leader.output(200)
     expect("the old leader tells of it", "leadership transfer starting" in text and "leadership transfer finished" in text, text)
     expect("no writer waits as long as an election takes at least", max(gaps) < 1, max(gaps))
-    leader.start()
 
 
 def test_a_leader_that_is_stopped_forwards_the_writes_of_a_slow_follower(cluster):
     """The follower still takes the old leader for the leader when it reads the request."""
-    if os.path.basename(cluster.program or "") == "etcd":
-        return
     leader = cluster.leader()
     slow = cluster.followers()[0]
     slow.stop()  # so that it is not the transferee, which is the member that has been connected longest
@@ -129,7 +115,6 @@ def test_a_leader_that_is_stopped_forwards_the_writes_of_a_slow_follower(cluster
         answer = failure(write.result)
         expect("the write reaches the new leader", answer[0] == "OK", answer)
     leader.stop()
-    leader.start()
 
 
 def test_a_killed_leader_is_replaced_soon(cluster):
@@ -145,10 +130,11 @@ def test_a_killed_leader_is_replaced_soon(cluster):
         leader.start()
 
 
-def test_restarts_one_after_the_other_cost_nobody_an_error(cluster):
+def test_restarts_one_after_the_other_cost_nobody_an_error(cluster, stack):
     """Clients leave a member before it is stopped, as behind a load balancer. (etcd's clients see some: what a follower
     has passed on is lost while leadership is handed over.)"""
     errors, counts, stopped, leaving = [], [], threading.Event(), set()
+    stack.callback(stopped.set)
 
     def write(number):
         at = number
@@ -179,16 +165,15 @@ def test_restarts_one_after_the_other_cost_nobody_an_error(cluster):
     stopped.set()
     for writer in writers:
         writer.join()
-    of_etcd = cluster.program is not None and os.path.basename(cluster.program) == "etcd"
-    expect("writes while members restart", len(counts) > 100 and (of_etcd or not errors), (len(counts), errors[:3]))
+    expect("writes while members restart", len(counts) > 100 and not errors, (len(counts), errors[:3]))
 
 
 # --- nobody leads ---
 
 
 def test_without_a_quorum(cluster):
-    with Stubs(cluster.followers()[0]) as s:
-        s.put(b"old")
+    left = cluster.followers()[0]
+    put(left, b"old")
     watched = {}
 
     def watch(name, metadata):
@@ -207,15 +192,13 @@ def test_without_a_quorum(cluster):
                 watched[name] = (error.code().name, error.details())
             over.set()
 
-    left = cluster.followers()[0]
     threads = [threading.Thread(target=watch, args=("asks", (("hasleader", "true"),))),
                threading.Thread(target=watch, args=("does not ask", ()))]
     for thread in threads:
         thread.start()
     time.sleep(0.5)
-    for member in cluster.members:
-        if member is not left:
-            member.kill()
+    others = [member for member in cluster.members if member is not left]
+    cluster.kill(*others)
     with Stubs(left) as s:
         end = time.monotonic() + 10
         while s.maintenance.Status(pb.StatusRequest(), timeout=5).leader != 0 and time.monotonic() < end:
@@ -251,22 +234,8 @@ def test_without_a_quorum(cluster):
     expect("a stream that asks for a leader ends", watched.get("asks") == ("UNAVAILABLE", "etcdserver: no leader"), watched)
     # Who notices the deadline first, server or client, has words of its own for it.
     expect("another goes on", watched.get("does not ask", ("",))[0] == "DEADLINE_EXCEEDED", watched)
-    for member in cluster.members:
-        if member is not left:
-            member.begin()
-    for member in cluster.members:
-        member.wait_ready()
+    cluster.start(*others)
+    left.wait_ready()
     with Stubs(left) as s:
         expect("all is well again", failure(lambda: s.put(b"k"))[0] == "OK")
     cluster.same_hash()
-
-
-def main():
-    with Cluster(3, program=sys.argv[1] if len(sys.argv) > 1 else None) as cluster:
-        cluster.start()
-        for test in tally.scenarios(globals()):
-            test(cluster)
-    tally.end()
-
-
-main()

@@ -1,14 +1,12 @@
 """A follower that missed more than etcd's retention keeps (five segments, and 5,000 entries before a checkpoint) catches up
-from the leader's WAL. Segments of 64 KiB keep the test small. Arguments are flags for the members."""
+from the leader's WAL. Segments of 64 KiB keep the test small."""
 
 import glob
-import sys
 import time
 
 import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import tally
 from harness.cluster import Cluster, Stubs
 from harness.tally import check
 
@@ -34,7 +32,11 @@ def wait_for_checkpoint(member):
         time.sleep(0.05)
 
 
-def test_a_stopped_follower_catches_up_without_a_snapshot(cluster):
+def test_a_stopped_follower_catches_up_without_a_snapshot():
+    cluster = Cluster(3, "--unsafe-no-fsync")
+    for member in cluster.members:
+        member.environment["KEDGE_TEST_WAL_SEGMENT_BYTES"] = str(64 << 10)
+    cluster.start()
     put(cluster.leader(), 12, 1_000_000)  # the kept log is at most half the database
     cluster.same_hash()
     follower = cluster.followers()[0]
@@ -47,15 +49,3 @@ def test_a_stopped_follower_catches_up_without_a_snapshot(cluster):
     cluster.same_hash(wait=60)
     check("applied snapshot" not in follower.output(WHOLE_LOG), "the follower received a snapshot")
     check(segments > 10, f"the leader has only {segments} segments")
-
-
-def main():
-    with Cluster(3, "--unsafe-no-fsync", *sys.argv[1:]) as cluster:
-        for member in cluster.members:
-            member.environment["KEDGE_TEST_WAL_SEGMENT_BYTES"] = str(64 << 10)
-        cluster.start()
-        tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    tally.end()
-
-
-main()

@@ -1,4 +1,3 @@
-# Only in make prove with the thread sanitizer: it tests the client.
 """kedgectl member replace and member add --auto-promote, against kedge and against etcd.
 
 The servers run without their own membership checks, which take five seconds for each change. So every refusal here is
@@ -8,10 +7,20 @@ import json
 import shutil
 import signal
 
+import pytest
+
 from harness import programs, tally
 from harness.clients.metrics_page import Page
 from harness.cluster import Cluster
 from harness.tally import check, check_equal
+
+pytestmark = pytest.mark.slow("it tests the client", sanitizer="thread")
+
+
+def start(size, *flags, program=None):
+    cluster = Cluster(size, "--strict-reconfig-check=false", *flags, program=program).start()
+    programs.said(cluster.members[0], "put", "key", "value")
+    return cluster
 
 
 def ctl(cluster, *arguments):
@@ -62,9 +71,10 @@ def read_until(stream, text):
     return seen
 
 
-def test_bad_requests_change_nothing(cluster):
+@pytest.mark.quick
+def test_bad_requests_change_nothing(program):
+    cluster = start(3, program=program)
     first, _, third = cluster.members
-    programs.said(first, "put", "key", "value")
     refused(cluster, "running and healthy", "replace", "m3")
     refused(cluster, "running and healthy", "replace", f"{members(cluster)[third.peer_url]['ID']:x}")
     refused(cluster, "no member has the name or ID m9", "replace", "m9")
@@ -77,7 +87,9 @@ def test_bad_requests_change_nothing(cluster):
     refused(cluster, "--timeout needs --auto-promote", "add", "m4", "--timeout=1s", "--peer-urls=http://127.0.0.1:1")
 
 
-def test_a_failed_member_is_replaced_across_interruptions(cluster):
+@pytest.mark.quick
+def test_a_failed_member_is_replaced_across_interruptions(program):
+    cluster = start(3, program=program)
     lost = cluster.followers()[0]
     old_id = members(cluster)[lost.peer_url]["ID"]
     lost.kill()
@@ -108,7 +120,8 @@ def test_a_failed_member_is_replaced_across_interruptions(cluster):
     check_equal("its data", programs.said(lost.wait_ready(), "get", "key", "--print-value-only"), "value\n")
 
 
-def test_a_run_that_only_removed_the_member_continues_with_its_peer_urls(cluster):
+def test_a_run_that_only_removed_the_member_continues_with_its_peer_urls():
+    cluster = start(3)
     lost = cluster.followers()[0]
     lost.kill()
     change_directly(cluster, "remove", lost, lambda member: member is None)
@@ -127,7 +140,8 @@ def test_a_run_that_only_removed_the_member_continues_with_its_peer_urls(cluster
     lost.wait_ready()
 
 
-def test_force_replaces_the_leader_through_its_own_endpoint_and_another_client_may_promote(cluster):
+def test_force_replaces_the_leader_through_its_own_endpoint_and_another_client_may_promote():
+    cluster = start(2, "--self-heal=off")  # or the removed member may rejoin before the test can act
     leader = cluster.leader()
     command = begin(leader.endpoint, "member", "replace", leader.name, "--force")
     read_until(command.stderr, "Waiting for the learner")
@@ -142,7 +156,8 @@ def test_force_replaces_the_leader_through_its_own_endpoint_and_another_client_m
     check(result.status == 0 and "promoted in" in result.out, result)
 
 
-def test_a_planned_replacement_is_no_repair(cluster):
+def test_a_planned_replacement_is_no_repair():
+    cluster = start(3)
     member = next(each for each in cluster.members if each is not cluster.leader())
     member.kill()
     tally.wait_for("the replacement", lambda: ctl(cluster, "member", "replace", member.name, "--no-wait", "--force").status == 0, pause=0.5)
@@ -155,7 +170,9 @@ def test_a_planned_replacement_is_no_repair(cluster):
     check("repaired in the last" not in ctl(cluster, "status").out, "status reports a repair")
 
 
-def test_auto_promote_adds_a_voter(cluster):
+@pytest.mark.quick
+def test_auto_promote_adds_a_voter():
+    cluster = start(1)
     refused(cluster, "only voting member", "replace", "m1", "--force")
     new = cluster.joining()
     command = begin(cluster.endpoints, "member", "add", new.name, "--auto-promote", f"--peer-urls={new.peer_url}")
@@ -167,8 +184,9 @@ def test_auto_promote_adds_a_voter(cluster):
     check_equal("learners", [m.get("isLearner") for m in members(cluster).values()], [None, None])
 
 
-def test_auto_promote_works_with_authentication(cluster):
+def test_auto_promote_works_with_authentication():
     """A learner that starts from a snapshot has not seen the command log in, and cannot issue a token itself."""
+    cluster = start(1, "--snapshot-count=3", "--snapshot-catchup-entries=1")
     first = cluster.members[0]
     for arguments in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
         programs.said(first, *arguments)
@@ -181,22 +199,3 @@ def test_auto_promote_works_with_authentication(cluster):
     new.begin()
     result = programs.ended(command, 120)
     check(result.status == 0 and "promoted in" in result.out, result)
-
-
-def on_cluster(size, tests, *flags, program=None):
-    with Cluster(size, "--strict-reconfig-check=false", *flags, program=program) as cluster:
-        tally.in_turn(tests, cluster.start(), state=cluster.last_words)
-
-
-on_cluster(3, [test_bad_requests_change_nothing, test_a_failed_member_is_replaced_across_interruptions,
-               test_a_run_that_only_removed_the_member_continues_with_its_peer_urls])
-# With self-repair, the removed member may rejoin before the test can act.
-on_cluster(2, [test_force_replaces_the_leader_through_its_own_endpoint_and_another_client_may_promote], "--self-heal=off")
-on_cluster(3, [test_a_planned_replacement_is_no_repair])
-on_cluster(1, [test_auto_promote_adds_a_voter])
-on_cluster(1, [test_auto_promote_works_with_authentication], "--snapshot-count=3", "--snapshot-catchup-entries=1")
-if programs.is_there(programs.ETCD):
-    on_cluster(3, [test_bad_requests_change_nothing, test_a_failed_member_is_replaced_across_interruptions], program=programs.ETCD)
-else:
-    tally.skip("etcd is not built")
-tally.end()

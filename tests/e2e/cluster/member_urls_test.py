@@ -2,11 +2,13 @@
 and then members end over it."""
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness.cluster import Stubs
-from harness.member import Member
-from harness.tally import end, expect
+from harness.tally import expect
+
+pytestmark = [pytest.mark.exposed, pytest.mark.quick]
 
 
 def refused(what, call):
@@ -22,7 +24,8 @@ BROKEN = (["ftp://127.0.0.1:1"], ["http://127.0.0.1"], ["127.0.0.1:2380"], ["htt
           ["http://${HOST}:2380"], ["http://node 4:2380"], ["http://[fe80::1%eth0]:2380"], ["http://a\tb:1"], ["http://[10.0.0.4]:1"],
           ["unix://host:port"], ["unix:///run/100%"])
 
-with Member().start() as member:
+
+def test_only_valid_urls_are_accepted(member):
     with Stubs(member) as s:
         for urls in BROKEN:
             refused(f"add {urls}", lambda: s.cluster.MemberAdd(pb.MemberAddRequest(peerURLs=urls), timeout=10))
@@ -37,4 +40,3 @@ with Member().start() as member:
     member.stop()
     member.start()
     expect("stop", member.stop() in (0, -15))
-end()

@@ -1,25 +1,20 @@
 """Changes of the membership on three members: what is refused and in which words, learners, members that move, that were
-removed, or that lost their data, and a cluster that begins anew from one of them.
-
-Usage: members_test.py [PROGRAM]   with etcd as the program, what is kedge's own is left out: the rest holds for both"""
+removed, or that lost their data, and a cluster that begins anew from one of them."""
 
 import base64
 import json
 import os
 import shutil
-import sys
 import time
 import urllib.error
 
-from harness import tally
-from harness.cluster import Cluster
+import pytest
+
 from harness.clients.gateway import b64, post
 from harness.ports import free_port
 from harness.tally import check, until
 
-PROGRAM = sys.argv[1] if len(sys.argv) > 1 else None
-OWN = PROGRAM is None or os.path.basename(PROGRAM).startswith("kedge")
-
+pytestmark = pytest.mark.flags("--snapshot-count=100")
 
 UNKNOWN, INVALID, NOT_FOUND, PRECONDITION, UNAVAILABLE = 2, 3, 5, 9, 14  # gRPC's codes
 LEARNERS_DO_NOT = "etcdserver: rpc not supported for learner"
@@ -83,6 +78,7 @@ def remove(cluster, identity):
 
 
 def ended(member, status, text, wait=20):
+    member.process.may_exit(status)
     until(lambda: not member.running(), wait)
     check(not member.running(), f"{member.name} still runs")
     check(member.process.returncode == status,
@@ -111,12 +107,12 @@ def test_what_is_refused(cluster):
     refused(PRECONDITION, exists, one, "cluster/member/update", {**taken, "ID": identities["m1"]})
     refused(NOT_FOUND, gone, one, "cluster/member/update", {"ID": "17", "peerURLs": ["http://127.0.0.1:1"]})
     refused(NOT_FOUND, gone, one, "cluster/member/remove", {"ID": "17"})
-    if OWN:  # an etcd dies of it, and so do all others
-        for urls in ([], [""], ["foo bar"], ["http://[::1"]):
-            refused(INVALID, "etcdserver: given member URLs are invalid", one, "cluster/member/update",
-                    {"ID": identities["m1"], "peerURLs": urls})
-    if OWN:  # etcd tries for seven seconds when it has to ask the leader
-        refused(NOT_FOUND, gone, one, "cluster/member/promote", {"ID": "17"})
+    # an etcd dies of it, and so do all others
+    for urls in ([], [""], ["foo bar"], ["http://[::1"]):
+        refused(INVALID, "etcdserver: given member URLs are invalid", one, "cluster/member/update",
+                {"ID": identities["m1"], "peerURLs": urls})
+    # etcd tries for seven seconds when it has to ask the leader
+    refused(NOT_FOUND, gone, one, "cluster/member/promote", {"ID": "17"})
     refused(PRECONDITION, "etcdserver: can only promote a learner member", one, "cluster/member/promote",
             {"ID": identities["m1"]})
     leader = cluster.leader()
@@ -135,11 +131,10 @@ def test_members_that_never_started_count_against_further_ones(cluster):
         remove(cluster, identity)
     refused(NOT_FOUND, "etcdserver: member not found", cluster.members[2], "cluster/member/remove",
             {"ID": identities[0]})
-    for member in joining:
-        member.close()
 
 
 def test_no_change_may_cost_the_quorum(cluster):
+    cluster.wait_connected()  # until then, every change is refused as unhealthy
     identities = ids(cluster)
     down = next(m for m in cluster.members if m is not cluster.leader())
     down.kill()
@@ -150,11 +145,9 @@ def test_no_change_may_cost_the_quorum(cluster):
     refused(*unhealthy, "cluster/member/remove", {"ID": identities[alive[1].name]})
     refused(*unhealthy, "cluster/member/add", {"peerURLs": [joining.peer_url]})
     refused(*unhealthy, "cluster/member/add", {"peerURLs": [joining.peer_url], "isLearner": True})
-    down.start()
-    joining.close()
 
 
-def test_a_learner_serves_little_and_becomes_a_voter(cluster):
+def check_a_learner_serves_little_and_becomes_a_voter(cluster):
     put(cluster.members[0], "before")
     learner = cluster.joining()
     follower = next(m for m in cluster.members if m is not cluster.leader())
@@ -180,7 +173,7 @@ def test_a_learner_serves_little_and_becomes_a_voter(cluster):
     check(get(cluster.members[0], "after") == "x", "what the new voter took")
 
 
-def test_leadership_goes_where_it_is_told(cluster):
+def check_leadership_goes_where_it_is_told(cluster):
     target, end = cluster.members[-1], time.monotonic() + 30
     while (leader := cluster.leader()) is not target:
         try:
@@ -189,7 +182,7 @@ def test_leadership_goes_where_it_is_told(cluster):
             check(time.monotonic() < end, f"leadership does not move: {error}")
 
 
-def test_a_removed_member_ends_and_stays_away(cluster):
+def check_a_removed_member_ends_and_stays_away(cluster):
     gone = cluster.members.pop()  # it leads
     identity = ids(cluster)[gone.name]
     remove(cluster, identity)
@@ -198,10 +191,9 @@ def test_a_removed_member_ends_and_stays_away(cluster):
     gone.begin()
     ended(gone, 0, "the member has been permanently removed from the cluster")
     check(identity not in ids(cluster).values(), "it is back")
-    gone.close()
 
 
-def test_a_member_may_move(cluster):
+def check_a_member_may_move(cluster):
     moving = next(m for m in cluster.members if m is not cluster.leader())
     identity = ids(cluster)[moving.name]
     moving.stop()
@@ -217,19 +209,15 @@ def test_a_member_may_move(cluster):
         member.initial = initial
 
 
-def test_all_members_are_there_after_a_restart(cluster):
+def check_all_members_are_there_after_a_restart(cluster):
     before = ids(cluster)
-    for member in cluster.members:
-        member.kill()
-    for member in cluster.members:
-        member.begin()
-    for member in cluster.members:
-        member.wait_ready()
+    cluster.kill()
+    for member in cluster.start().members:
         listed = call(member, "cluster/member/list", {"linearizable": True})["members"]
         check({m["name"]: m["ID"] for m in listed} == before, f"{member.name} lists {listed}")
 
 
-def test_a_wiped_member_is_told_how_to_come_back(cluster):
+def check_a_wiped_member_is_told_how_to_come_back(cluster):
     """kedge's own: an etcd whose data is gone begins with an empty log under its old id."""
     lost = next(m for m in cluster.members if m is not cluster.leader())
     identity = ids(cluster)[lost.name]
@@ -270,6 +258,8 @@ def test_a_member_on_an_old_copy_of_its_data_ends(cluster):
     check(get(old, "more9") == "x", "with its newest data")
 
 
+@pytest.mark.quick
+@pytest.mark.flags("--strict-reconfig-check=false")
 def test_who_does_not_fit_cannot_join(cluster):
     """Texts as etcd has them; the last of a line is what matters."""
     joining = cluster.joining()
@@ -285,29 +275,24 @@ def test_who_does_not_fit_cannot_join(cluster):
     begin(f"x=http://127.0.0.1:1,{joining.name}={joining.peer_url}",
           "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs")
     begin(f"x={joining.peer_url},{joining.name}={joining.peer_url}", "has duplicate url")
-    if OWN:
-        begin(f"{joining.name}=http://127.0.0.1:1,{joining.name}={joining.peer_url}", "give it a --name of its own")
+    begin(f"{joining.name}=http://127.0.0.1:1,{joining.name}={joining.peer_url}", "give it a --name of its own")
     identity = add(cluster, joining, learner=True)
     begin(f"{others},{joining.name}=http://127.0.0.1:1", "PeerURLs: no match found for existing member")
     remove(cluster, identity)
-    joining.close()
 
 
-def test_one_member_goes_on_alone_and_the_cluster_grows_again(cluster):
+def check_one_member_goes_on_alone_and_the_cluster_grows_again(cluster):
     cluster.members[2].kill()  # or the first one may answer before its own log has it
     cluster.leader()
     put(cluster.members[0], "kept", "yes")
-    for member in cluster.members:
-        member.kill()
+    cluster.kill()
     one = cluster.members[0]
     one.flags.append("--force-new-cluster")
     one.start()
-    for member in cluster.members[1:]:
-        member.close()
     cluster.members[1:] = []
     check(list(ids(cluster)) == [one.name], "others are still there")
-    if OWN:  # etcd drops what this member did not know to be committed
-        check(get(one, "kept") == "yes", "an acknowledged write is gone")
+    # etcd drops what this member did not know to be committed
+    check(get(one, "kept") == "yes", "an acknowledged write is gone")
     one.stop()
     one.flags.remove("--force-new-cluster")
     one.start()
@@ -319,15 +304,11 @@ def test_one_member_goes_on_alone_and_the_cluster_grows_again(cluster):
     cluster.same_hash()
 
 
-KEDGES = [test_a_wiped_member_is_told_how_to_come_back, test_a_member_on_an_old_copy_of_its_data_ends]
-
-
-def main():
-    with Cluster(3, "--snapshot-count=100", program=PROGRAM) as cluster:
-        cluster.start()
-        tests = [test for test in tally.scenarios(globals()) if OWN or test not in KEDGES]
-        tally.in_turn(tests, cluster, state=cluster.last_words)
-    tally.end()
-
-
-main()
+def test_one_cluster_through_every_kind_of_change(cluster):
+    check_a_learner_serves_little_and_becomes_a_voter(cluster)
+    check_leadership_goes_where_it_is_told(cluster)
+    check_a_removed_member_ends_and_stays_away(cluster)
+    check_a_member_may_move(cluster)
+    check_all_members_are_there_after_a_restart(cluster)
+    check_a_wiped_member_is_told_how_to_come_back(cluster)
+    check_one_member_goes_on_alone_and_the_cluster_grows_again(cluster)

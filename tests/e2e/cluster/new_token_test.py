@@ -3,10 +3,12 @@ that has merely lost its data is still refused."""
 
 import shutil
 
-from harness import tally
-from harness.cluster import Cluster
+import pytest
+
 from harness.programs import said
 from harness.tally import check, check_equal
+
+pytestmark = [pytest.mark.quick, pytest.mark.flags("--initial-cluster-token=old")]
 
 
 def wipe(member, *flags):
@@ -32,16 +34,9 @@ def test_lost_data_is_no_new_cluster(cluster):
 
 def test_a_new_token_starts_a_new_cluster(cluster):
     first, second, old = cluster.members
+    said(old, "--command-timeout=60s", "put", "old", "1")
     wipe(first, "--initial-cluster-token=new")
     wipe(second, "--initial-cluster-token=new", "--self-heal=off")
-    for member in first, second:
-        member.begin()
-    for member in first, second:
-        member.wait_ready()
+    cluster.start(first, second)
     check_equal("the new cluster's keys", said(first, "--command-timeout=60s", "get", "old"), "")
     check_equal("the old cluster's keys", said(old, "get", "old", "--consistency=s"), "old\n1\n")
-
-
-with Cluster(3, "--initial-cluster-token=old") as members:
-    tally.in_turn(tally.scenarios(globals()), members.start(), state=members.last_words)
-tally.end()

@@ -1,16 +1,23 @@
 """--leader-priority with real processes. tests/unit/core/priority_test.c has the rules that take minutes."""
 
+import pytest
+
 from harness import tally
-from harness.cluster import Cluster
+from harness.cluster import Cluster, id_of
 from harness.log import Log
 from harness.programs import kedgectl
 
+pytestmark = pytest.mark.quick
 
-def test_priority_0_gives_leadership_back_and_logs_why(cluster):
-    preferred, arbiter, _ = cluster.members
+
+def test_priority_0_gives_leadership_back_and_logs_why():
+    cluster = Cluster(3)
+    for member, priority in zip(cluster.members, (80, 0, 0)):
+        member.flags.append(f"--leader-priority={priority}")
+    preferred, arbiter, _ = cluster.start().members
     tally.wait_for("the preferred member leads", lambda: cluster.leader() is preferred)
     log = Log(arbiter)
-    arbiter_id = kedgectl("member", "list", endpoints=cluster.endpoints).out.split(f", started, {arbiter.name},")[0].split()[-1]
+    arbiter_id = f"{id_of(arbiter):x}"
 
     def arbiter_has_led():
         # A transfer can time out on a busy machine.
@@ -23,15 +30,3 @@ def test_priority_0_gives_leadership_back_and_logs_why(cluster):
     tally.equal("the log has the reason", (line["reason"], line["priority"], line["transferee-priority"]), ("arbiter", 0, 80))
     log.wait_for("leadership transfer finished", 90)
     tally.wait_for("the preferred member leads again", lambda: cluster.leader() is preferred)
-
-
-def main():
-    with Cluster(3) as cluster:
-        for member, priority in zip(cluster.members, (80, 0, 0)):
-            member.flags.append(f"--leader-priority={priority}")
-        cluster.start()
-        tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    tally.end()
-
-
-main()

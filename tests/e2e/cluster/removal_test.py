@@ -1,41 +1,29 @@
 """A member that is removed from its cluster ends; whoever has a call open at it gets an answer before. k0s and Talos ask a
-member to remove itself.
+member to remove itself."""
 
-Usage: removal_test.py [PROGRAM]   with etcd as the program, what is kedge's own is left out: the rest holds for both"""
-
-import os
 import signal
-import sys
 import threading
 import time
-import urllib.error
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness import tally
-from harness.cluster import Cluster, Stubs
+from harness.cluster import Stubs, id_of
 from harness.clients.gateway import post
 from harness.tally import check, until
-
-PROGRAM = sys.argv[1] if len(sys.argv) > 1 else None
-OWN = PROGRAM is None or os.path.basename(PROGRAM).startswith("kedge")
 
 ANSWERS = ("done", "etcdserver: server stopped", "etcdserver: leader changed")  # the last: a paused member lost its leader
 NOT_TAKEN = ("GOAWAY received", "failed to connect to all addresses")
 AT_ONCE = 1.0  # seconds: the member goes on for as long after it was removed
 
 
-def identity(member):
-    with Stubs(member) as s:
-        return s.maintenance.Status(pb.StatusRequest(), timeout=5).header.member_id
-
-
 def ended(cluster, member):
+    member.process.may_exit(0)
     until(lambda: not member.running(), 10)
     check(member.process.returncode == 0, f"{member.name} ended with {member.process.returncode}:\n{member.output()}")
     cluster.members.remove(member)
-    member.close()
 
 
 def outcome(call, *arguments, **options):
@@ -50,22 +38,19 @@ def outcome(call, *arguments, **options):
 
 
 def test_a_follower_removes_itself(cluster):
+    cluster.wait_connected()
     member = cluster.followers()[0]
     with Stubs(member) as s:
-        answer, seconds = outcome(s.cluster.MemberRemove, pb.MemberRemoveRequest(ID=identity(member)))
-    wanted = ANSWERS[:1] if OWN else ANSWERS  # etcd may stop first
-    check(answer in wanted and seconds < AT_ONCE, f"{answer} after {seconds:.1f} s")
+        answer, seconds = outcome(s.cluster.MemberRemove, pb.MemberRemoveRequest(ID=id_of(member)))
+    check(answer == "done" and seconds < AT_ONCE, f"{answer} after {seconds:.1f} s")
     ended(cluster, member)
 
 
 def test_a_leader_removes_itself_through_the_gateway(cluster):
+    cluster.wait_connected()
     member = cluster.leader()
     begin = time.monotonic()
-    try:
-        left = len(post(member, "cluster/member/remove", {"ID": str(identity(member))})["members"])
-    except urllib.error.HTTPError as error:
-        check(not OWN and error.code == 503, error)  # etcd may stop first
-        left = len(cluster.members) - 1
+    left = len(post(member, "cluster/member/remove", {"ID": str(id_of(member))})["members"])
     seconds = time.monotonic() - begin
     check(left == len(cluster.members) - 1 and seconds < AT_ONCE, f"{left} are left after {seconds:.1f} s")
     ended(cluster, member)
@@ -104,9 +89,10 @@ def answered(outcomes, within=AT_ONCE):
               f"{method}: {answer} after {seconds:.1f} s")
 
 
+@pytest.mark.flags("--strict-reconfig-check=false")
 def test_clients_of_a_member_that_was_away_when_it_was_removed_are_answered(cluster):
     member = cluster.followers()[0]
-    gone = identity(member)
+    gone = id_of(member)
     clients = Clients(member)
     time.sleep(0.3)
     member.process.send_signal(signal.SIGSTOP)
@@ -120,26 +106,11 @@ def test_clients_of_a_member_that_was_away_when_it_was_removed_are_answered(clus
     ended(cluster, member)
 
 
+@pytest.mark.flags("--strict-reconfig-check=false")
 def test_clients_of_a_member_that_is_removed_are_answered(cluster):
     for member in (cluster.followers()[0], cluster.leader()):
         clients = Clients(member)
         time.sleep(0.3)
-        cluster.change("remove", f"{identity(member):x}")
+        cluster.change("remove", f"{id_of(member):x}")
         answered(clients.end())
         ended(cluster, member)
-
-
-KEDGES = [test_clients_of_a_member_that_was_away_when_it_was_removed_are_answered,
-          test_clients_of_a_member_that_is_removed_are_answered]  # an etcd closes their connections
-
-
-def main():
-    with Cluster(6, program=PROGRAM) as cluster:
-        cluster.start()
-        cluster.wait_connected()
-        tests = [test for test in tally.scenarios(globals()) if OWN or test not in KEDGES]
-        tally.in_turn(tests, cluster, state=cluster.last_words)
-    tally.end()
-
-
-main()

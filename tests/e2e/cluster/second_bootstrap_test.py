@@ -2,7 +2,7 @@
 
 import shutil
 
-from harness import programs, tally
+from harness import programs
 from harness.cluster import Cluster
 from harness.log import Log
 from harness.tally import check, check_equal, wait_for
@@ -10,7 +10,6 @@ from harness.tally import check, check_equal, wait_for
 
 def test_it_stops_instead_of_voting_when_a_peer_returns(cluster: Cluster) -> None:
     wiped, peer, _ = cluster.members
-    cluster.start(wait=90)
     programs.said(peer, "put", "key", "value")
     for member in cluster.members:
         member.stop()
@@ -18,17 +17,9 @@ def test_it_stops_instead_of_voting_when_a_peer_returns(cluster: Cluster) -> Non
     wiped_log, peer_log = Log(wiped), Log(peer)
     wiped.begin()
     wiped_log.wait_for("serving peer traffic", 90)
+    wiped.process.may_exit(1)
     peer.begin()
     wait_for("the exit", lambda: not wiped.running())
     check_equal("exit status", wiped.process.returncode, 1)
     check("knows it as started" in wiped.output(), "the log does not give the reason")
     check_equal("elections", peer_log.lines("raft.node"), [])
-
-
-def main() -> None:
-    with Cluster(3) as cluster:
-        tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    tally.end()
-
-
-main()

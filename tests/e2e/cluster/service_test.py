@@ -10,9 +10,13 @@ import socket
 import subprocess
 import tempfile
 
+import pytest
+
 from harness import tally
+from harness.fakes.service_manager import Manager
+from harness.member import Member
 from harness.ports import free_port
-from harness.programs import KEDGE, ROOT, begin, environment, run
+from harness.programs import KEDGE, ROOT, environment, run
 from harness.tally import check_equal
 
 
@@ -48,9 +52,14 @@ class Machine:
         return dict(word.split("=", 1) for word in words)
 
 
+@pytest.fixture
+def machine():
+    return Machine()
+
+
 def test_systemd_takes_it(machine):
     if shutil.which("systemd-analyze") is None:
-        raise tally.Skipped("no systemd-analyze")
+        pytest.skip("no systemd-analyze")
     checked = subprocess.run(["systemd-analyze", "verify", "--man=no", machine.unit], capture_output=True, text=True, check=False)
     about_it = [line for line in checked.stderr.splitlines() if "kedge" in line]
     check_equal("what systemd finds", (checked.returncode, about_it), (0, []))
@@ -58,12 +67,13 @@ def test_systemd_takes_it(machine):
 
 def test_its_exposure_is_at_most_3(machine):
     if shutil.which("systemd-analyze") is None:
-        raise tally.Skipped("no systemd-analyze")
+        pytest.skip("no systemd-analyze")
     rated = run("systemd-analyze", "security", "--offline=true", machine.unit)
     level = re.search(r"Overall exposure level for kedge.service: ([\d.]+)", rated.out)
     tally.check(level is not None and float(level[1]) <= 3, rated)
 
 
+@pytest.mark.quick
 def test_it_starts_only_a_member_that_is_set_up(machine):
     with open(machine.unit, encoding="utf-8") as f:
         text = f.read().replace("\\\n", " ").replace("%H", "host")
@@ -84,28 +94,14 @@ def test_it_starts_only_a_member_that_is_set_up(machine):
         with open(machine.unit + ".d/override.conf", "w", encoding="utf-8") as f:
             f.write(f"[Service]\n{line}\n")
         check_equal(f"with the drop-in {line}", result().status, status)
-    shutil.rmtree(machine.unit + ".d")
 
 
 def test_what_it_starts_is_ready(machine):
     check_equal("its type", machine.settings["Type"], "notify")
-    manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-    manager.bind(os.path.join(machine.folder, "notify"))
-    manager.settimeout(20)
-    member = begin(machine.settings["ExecStart"], stderr=subprocess.DEVNULL,
-                   env=environment(NOTIFY_SOCKET=manager.getsockname(), **machine.variables()))
-    try:
-        check_equal("what it says", manager.recv(4096), b"READY=1")
-        check_equal("where its data are", os.listdir(os.path.join(machine.folder, "var/lib/kedge")), ["member"])
-    finally:
-        member.send_signal(signal.SIGTERM)
-        check_equal("its end", member.wait(20), -signal.SIGTERM)
-
-
-the_machine = Machine()
-try:
-    for test in tally.scenarios(dict(globals())):
-        tally.scenario(test, the_machine)
-finally:
-    shutil.rmtree(the_machine.folder, ignore_errors=True)
-tally.end()
+    member = Member(program=machine.settings["ExecStart"])
+    member.environment = machine.variables()
+    manager = Manager(member)
+    member.launch()
+    check_equal("what it says", manager.told(), "READY=1")
+    check_equal("where its data are", os.listdir(os.path.join(machine.folder, "var/lib/kedge")), ["member"])
+    check_equal("its end", member.stop(), -signal.SIGTERM)

@@ -3,12 +3,22 @@ begin an empty one beside it."""
 
 import os
 
-from harness import programs, tally
-from harness.clients.gateway import b64, post
-from harness.member import Member
+import pytest
+
+from harness import programs
+from harness.clients.gateway import b64, post, put
 from harness.tally import check, check_equal
 
+pytestmark = pytest.mark.quick
+
 RETURN, MARK = "\r", "\ufeff"
+
+
+@pytest.fixture
+def member(member):
+    put(member, "a", "1")
+    member.stop()
+    return member
 
 
 def started_by(member, name="ETCD_DATA_DIR", value="{}", argument=None):
@@ -52,11 +62,9 @@ def test_who_has_data_under_the_wrong_name_keeps_it(member):
     os.rename(member.data, member.data + RETURN)
     found, said = started_by(member, value="{}" + RETURN)
     check(found and "rename it" in said, said[:500])
-    os.rename(member.data + RETURN, member.data)
 
 
 def test_the_tools_have_the_same_variables(member):
-    member.environment = {}
     member.start()
     variables = programs.environment(ETCDCTL_ENDPOINTS=member.endpoint + RETURN, ETCDCTL_WRITE_OUT="json" + RETURN)
     got = programs.run(programs.KEDGECTL, "get", "a", env=variables)
@@ -65,11 +73,3 @@ def test_the_tools_have_the_same_variables(member):
     out = os.path.join(member.folder, "restored")
     done = programs.kedgeutl("snapshot", "restore", f"{member.data}/member/snap/db" + RETURN, "--data-dir", out + RETURN)
     check(done.status == 0 and os.path.isdir(out), done)
-
-
-with Member() as member:
-    member.start()
-    post(member, "kv/put", {"key": b64("a"), "value": b64("1")})
-    member.stop()
-    tally.in_turn(tally.scenarios(globals()), member, state=member.output)
-tally.end()

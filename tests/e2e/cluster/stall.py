@@ -1,21 +1,31 @@
 """The disk of one of three members hangs: a leader hands its leadership over and the cluster serves on; a follower is
 carried along; neither loses anything, and both go on when the disk does."""
 
-import os
-import sys
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness import tally
 from harness.cluster import Cluster, Stubs
-from harness.preload.disk import Disk
+from harness.preload.disk import Disk, make_stallable
 from harness.clients.health import NOT_SERVING, SERVING, HealthWatch, health, page
 from harness.tally import check, check_equal
 
 ELECTION_S = 1.0
 acknowledged = {}
+
+
+@pytest.fixture
+def cluster():
+    acknowledged.clear()
+    cluster = Cluster(3)
+    make_stallable(*cluster.members)
+    cluster.start()
+    for i in range(10):
+        put(cluster.members[i % 3], 5)
+    return cluster
 
 
 def put(member, timeout):
@@ -103,17 +113,3 @@ def test_a_member_whose_disk_hangs_says_so(cluster):
         check_equal("the leader", (page(cluster.leader(), "/readyz")[0], health(cluster.leader())), (200, SERVING))
     tally.wait_for("ready again", lambda: page(follower, "/readyz")[0] == 200 and health(follower) == SERVING, 20)
     check_equal("watched", seen[:3], [SERVING, NOT_SERVING, SERVING][:len(seen)])
-
-
-def main():
-    with Cluster(3) as cluster:
-        for member in cluster.members:
-            member.environment = {"LD_PRELOAD": sys.argv[1], "STALL_FILE": os.path.join(member.folder, "stall")}
-        cluster.start()
-        for i in range(10):
-            put(cluster.members[i % 3], 5)
-        tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    tally.end()
-
-
-main()

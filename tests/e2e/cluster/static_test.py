@@ -3,16 +3,20 @@ of which no library fits them."""
 
 import os
 import shutil
-import subprocess
 import tempfile
 
+import pytest
+
 from harness.fakes import dns
-from harness import programs, tally
+from harness import programs
 from harness.certificates import Authority
+from harness.member import Member
 from harness.tally import check_equal, wait_for
 
 STATIC = os.path.join(programs.BIN, "static")
 NAME = "m1.example.test"
+pytestmark = [pytest.mark.root, pytest.mark.isolated,
+              pytest.mark.skipif(not os.path.exists(f"{STATIC}/kedge"), reason="no static programs: make static")]
 
 
 class Root:
@@ -20,7 +24,6 @@ class Root:
 
     def __init__(self):
         self.folder = tempfile.mkdtemp(prefix="kedge-e2e.")
-        self.server = None
         for program in ("kedge", "kedgectl"):
             shutil.copy(os.path.join(STATIC, program), self.folder)
 
@@ -31,18 +34,12 @@ class Root:
             file.write(text)
 
     def serve(self, scheme, *flags):
-        self.server = subprocess.Popen(
-            ["/usr/sbin/chroot", self.folder, "/kedge", "--data-dir=/data", f"--listen-client-urls={scheme}://127.0.0.1:2379",
-             f"--advertise-client-urls={scheme}://{NAME}:2379", *flags], env={}, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        Member(program="/usr/sbin/chroot").launch(
+            self.folder, "/kedge", "--data-dir=/data", f"--listen-client-urls={scheme}://127.0.0.1:2379",
+            f"--advertise-client-urls={scheme}://{NAME}:2379", *flags, env={})
 
     def ctl(self, *arguments):
         return programs.run("/usr/sbin/chroot", self.folder, "/kedgectl", *arguments, env={})
-
-    def close(self):
-        if self.server is not None:
-            self.server.kill()
-            self.server.communicate()
-        shutil.rmtree(self.folder)
 
 
 def serves(root, scheme):
@@ -54,39 +51,24 @@ def serves(root, scheme):
 
 def test_with_nothing():
     root = Root()
-    try:
-        root.put("/etc/hosts", f"127.0.0.1 {NAME}\n")
-        root.serve("http")
-        serves(root, "http")
-    finally:
-        root.close()
+    root.put("/etc/hosts", f"127.0.0.1 {NAME}\n")
+    root.serve("http")
+    serves(root, "http")
 
 
-def test_in_a_foreign_system(names):
+def test_in_a_foreign_system(folder):
     """Names by a module, and a provider by a library, that are not there; certificates where another system has them."""
-    names.records[NAME, dns.A] = ["127.0.0.1"]
-    root, folder = Root(), tempfile.mkdtemp(prefix="kedge-e2e.")
-    try:
-        authority = Authority(folder)
-        pair = authority.sign("server", hosts=f"DNS:{NAME},IP:127.0.0.1")
-        for path in (*pair, authority.certificate):
-            with open(path, encoding="utf-8") as file:
-                root.put("/pki/" + os.path.basename(path), file.read())
-        shutil.copytree(root.folder + "/pki", root.folder + "/etc/pki/tls/certs")
-        os.rename(root.folder + "/etc/pki/tls/certs/ca.crt", root.folder + "/etc/pki/tls/certs/ca-bundle.crt")
-        root.put("/etc/resolv.conf", "nameserver 127.0.0.1\n")
-        root.put("/etc/nsswitch.conf", "hosts: resolve [!UNAVAIL=return] mymachines\n")
-        root.put("/usr/lib/ssl/openssl.cnf", "openssl_conf = a\nconfig_diagnostics = 1\n[a]\nproviders = b\n[b]\nforeign = c\n[c]\nactivate = 1\n")
-        root.serve("https", "--cert-file=/pki/server.crt", "--key-file=/pki/server.key")
-        serves(root, "https")
-    finally:
-        root.close()
-        shutil.rmtree(folder)
-
-
-if not programs.is_there(os.path.join(STATIC, "kedge")):
-    tally.skip_all("no static programs: make static")
-dns.alone()
-tally.scenario(test_with_nothing)
-tally.scenario(test_in_a_foreign_system, dns.NameServer())
-tally.end()
+    dns.NameServer().records[NAME, dns.A] = ["127.0.0.1"]
+    root = Root()
+    authority = Authority(folder)
+    pair = authority.sign("server", hosts=f"DNS:{NAME},IP:127.0.0.1")
+    for path in (*pair, authority.certificate):
+        with open(path, encoding="utf-8") as file:
+            root.put("/pki/" + os.path.basename(path), file.read())
+    shutil.copytree(root.folder + "/pki", root.folder + "/etc/pki/tls/certs")
+    os.rename(root.folder + "/etc/pki/tls/certs/ca.crt", root.folder + "/etc/pki/tls/certs/ca-bundle.crt")
+    root.put("/etc/resolv.conf", "nameserver 127.0.0.1\n")
+    root.put("/etc/nsswitch.conf", "hosts: resolve [!UNAVAIL=return] mymachines\n")
+    root.put("/usr/lib/ssl/openssl.cnf", "openssl_conf = a\nconfig_diagnostics = 1\n[a]\nproviders = b\n[b]\nforeign = c\n[c]\nactivate = 1\n")
+    root.serve("https", "--cert-file=/pki/server.crt", "--key-file=/pki/server.key")
+    serves(root, "https")

@@ -10,13 +10,15 @@ import threading
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
 from harness.member import Member
 from harness.ports import free_port
-from harness.programs import has_sanitizer
-from harness.tally import end, expect, skip, wait
+from harness.programs import has_sanitizer, run
+from harness.tally import expect, wait
+from harness.writer import Writer
 
 
 def stopped(member, seconds=12):
@@ -31,37 +33,22 @@ def stopped(member, seconds=12):
     return time.monotonic() - begin if status == -signal.SIGTERM else f"status {status}\n{member.output()}"
 
 
-def first_process_stops():
+@pytest.mark.root
+def test_first_process_stops(stack):
     """A start that waits for others, as process 1 of its own: the system ends none of those by itself."""
-    silent = socket.create_server(("127.0.0.1", free_port()))
+    silent = stack.enter_context(socket.create_server(("127.0.0.1", free_port())))
     joining = Member()
     joining.initial += f",other=http://127.0.0.1:{silent.getsockname()[1]}"
     joining.state = "existing"
-    wrapper = os.path.join(joining.folder, "first")
-    with open(wrapper, "w") as f:
-        f.write(f"#!/bin/sh\nexec unshare --pid --fork --kill-child {joining.program} \"$@\"\n")
-    os.chmod(wrapper, 0o700)
-    if subprocess.run(["unshare", "--pid", "--fork", "true"], stderr=subprocess.DEVNULL, check=False).returncode != 0:
-        skip("a stop as process 1: no right to make one")
-        joining.close()
-        return
-    joining.program = wrapper
-    try:
-        joining.begin()
-        silent.settimeout(20)
-        asked = silent.accept()[0]
-        children = f"/proc/{joining.process.pid}/task/{joining.process.pid}/children"
-        with open(children) as f:
-            os.kill(int(f.read()), signal.SIGTERM)
-        try:
-            status = joining.process.wait(5)
-        except subprocess.TimeoutExpired:
-            status = "still there after 5 s"
-        expect("a stop of process 1 while it waits for others", status == 2, status)
-        asked.close()
-    finally:
-        joining.close()
-        silent.close()
+    joining.under = ["unshare", "--pid", "--fork", "--kill-child"]
+    if run(*joining.under, "true").status != 0:
+        pytest.skip("a stop as process 1: no right to make one")
+    joining.begin()
+    silent.settimeout(20)
+    with silent.accept()[0], open(f"/proc/{joining.process.pid}/task/{joining.process.pid}/children") as f:
+        os.kill(int(f.read()), signal.SIGTERM)
+        status = joining.process.wait(5)
+    expect("a stop of process 1 while it waits for others", status == 2, status)
 
 
 def resident_mb(member):
@@ -79,31 +66,32 @@ def yield_once(request, leave):
     leave.wait()
 
 
-first_process_stops()
-with Member() as member:
-    # before it is ready
+@pytest.mark.quick
+def test_a_stop_before_it_is_ready():
+    member = Member()
     for i in range(15):
-        try:
-            member.start(wait=0)
-        except RuntimeError:
-            pass
+        member.begin()
         time.sleep(i * 0.004)
         result = stopped(member)
         # so early that nothing stood in the signal's way, it ends by the signal as well
         expect(f"a stop {i * 4} ms after the start", isinstance(result, float), result)
     member.start()
 
-    # idle
+
+def test_an_idle_member(member):
     time.sleep(1)
     before = member.cpu_seconds()
     time.sleep(4)
     used = (member.cpu_seconds() - before) / 4
     expect("an idle member takes no CPU", used <= 0.0101 or has_sanitizer(), f"{used:.1%} of a core")
 
-    # beside streams that would go on for ever: their clients hear at once that they have to go elsewhere
+
+def test_a_stop_beside_endless_streams(member, stack):
+    # their clients hear at once that they have to go elsewhere
     channel = channel_of(member)
     stubs.LeaseStub(channel).LeaseGrant(pb.LeaseGrantRequest(ID=3, TTL=60), timeout=10)
     leave = threading.Event()
+    stack.callback(leave.set)
 
     def open_stream(method, request):
         answers = method(yield_once(request, leave))
@@ -120,11 +108,10 @@ with Member() as member:
             expect("an endless stream's end", False, next(answers))
         except grpc.RpcError as error:
             expect("an endless stream's end", error.code() == grpc.StatusCode.UNAVAILABLE, error)
-    leave.set()
     channel.close()
-    member.start()
 
-    # under load, beside clients that take nothing
+
+def test_a_stop_under_load_beside_clients_that_take_nothing(member, stack):
     channel = channel_of(member)
     kv, maintenance = stubs.KVStub(channel), stubs.MaintenanceStub(channel)
     value = os.urandom(100000)
@@ -139,30 +126,21 @@ with Member() as member:
                           (everything))
         silent.append(stubs.WatchStub(c).Watch(iter([pb.WatchRequest(create_request=pb.WatchCreateRequest(
             key=b"\0", range_end=b"\0", start_revision=1))])))
-    acknowledged, running = {}, True
+    acknowledged = {}
 
-    def write(writer):
-        n = 0
-        while running:
-            try:
-                kv.Put(pb.PutRequest(key=b"w/%d" % writer, value=b"%d" % n), timeout=10)
-                acknowledged[writer] = n
-                n += 1
-            except grpc.RpcError:
-                return
+    def write(writer, n):
+        kv.Put(pb.PutRequest(key=b"w/%d" % writer, value=b"%d" % n), timeout=10)
+        acknowledged[writer] = n
 
-    writers = [threading.Thread(target=write, args=(w,)) for w in range(10)]
-    for w in writers:
-        w.start()
+    writers = [stack.enter_context(Writer(lambda n, w=w: write(w, n), pause=0, tolerate=grpc.RpcError)) for w in range(10)]
     wait("the writers are under way", lambda: sum(list(acknowledged.values())) > 100, 120)
     revision = kv.Range(pb.RangeRequest(key=b"x"), timeout=10).header.revision
     waiting = [maintenance.Hash.future(pb.HashRequest(), timeout=30) for _ in range(5)]
     waiting.append(kv.Compact.future(pb.CompactionRequest(revision=revision, physical=True), timeout=30))
     result = stopped(member)
-    running = False
     expect("a stop under load", isinstance(result, float) and result < 8, result)
     for w in writers:
-        w.join()
+        w.stop()
     for call in silent:
         call.cancel()
     channel.close()
@@ -173,11 +151,17 @@ with Member() as member:
         got = kv.Range(pb.RangeRequest(key=b"w/%d" % writer), timeout=10).kvs
         expect(f"writer {writer}'s last acknowledged value", got and int(got[0].value) >= n, f"{got}, not {n}")
 
+
+def test_the_chunks_of_a_stream_are_bounded(member):
+    channel = channel_of(member)
+    kv = stubs.KVStub(channel)
     # small values, then large ones: the stream's chunks do not grow with them
-    for i in range(2000):
-        kv.Put(pb.PutRequest(key=b"s/%05d" % i, value=b"v"), timeout=10)
+    puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"s/%05d" % i, value=b"v")) for i in range(2000)]
+    for i in range(0, len(puts), 100):
+        kv.Txn(pb.TxnRequest(success=puts[i:i + 100]), timeout=10)
+    value = os.urandom(1000000)
     for i in range(200):
-        kv.Put(pb.PutRequest(key=b"t/%05d" % i, value=os.urandom(1000000)), timeout=20)
+        kv.Put(pb.PutRequest(key=b"t/%05d" % i, value=value), timeout=20)
     time.sleep(1)
     before = resident_mb(member)
     stream = channel.unary_stream("/etcdserverpb.KV/RangeStream", pb.RangeRequest.SerializeToString, lambda b: len(b))
@@ -189,14 +173,15 @@ with Member() as member:
     expect("a chunk is bounded", max(sizes) < 5_000_000, str(max(sizes)))
     expect("and what it takes", most < 40 or has_sanitizer(), f"{most:.0f} MB")
 
-    # keepalives whose answers nobody takes
-    lease = stubs.LeaseStub(channel)
+
+def test_keepalives_whose_answers_nobody_takes(member):
+    lease = stubs.LeaseStub(channel_of(member))
     lease.LeaseGrant(pb.LeaseGrantRequest(ID=7, TTL=60), timeout=10)
     before = resident_mb(member)
     sent = 0
 
     def flood():
-        global sent
+        nonlocal sent
         for sent in range(300000):
             yield pb.LeaseKeepAliveRequest(ID=7)
 
@@ -209,4 +194,3 @@ with Member() as member:
     answers.cancel()
     result = stopped(member)
     expect("the last stop", isinstance(result, float) and result < 8, result)
-end()

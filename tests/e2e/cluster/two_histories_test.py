@@ -8,12 +8,14 @@ import shlex
 import shutil
 import subprocess
 
-from harness import programs, tally
-from harness.cluster import Cluster
+import pytest
+
+from harness import programs
 from harness.programs import kedgectl, said
 from harness.tally import check_equal, wait_for
 
 FAST = ("--heartbeat-interval=50", "--election-timeout=500", "--strict-reconfig-check=false")
+pytestmark = pytest.mark.flags(*FAST)
 
 
 def status(endpoints):
@@ -29,15 +31,12 @@ def conflict(endpoints):
 def split(cluster):
     """Leaves the first two members running with a new history, and the third stopped with the old one."""
     *lost, survivor = cluster.members
-    said(cluster.start().members[0], "put", "old", "1")
+    said(cluster.members[0], "put", "old", "1")
     said(survivor, "get", "old")
-    for member in cluster.members:
-        member.kill()
+    cluster.kill()
     for member in lost:
         shutil.rmtree(member.data)
-        member.begin()
-    for member in lost:
-        member.wait_ready()
+    cluster.start(*lost)
     return lost, survivor
 
 
@@ -83,8 +82,7 @@ def test_keep_the_history_that_has_a_quorum(cluster):
 def test_keep_the_history_that_has_no_quorum(cluster):
     survivor = cluster.members[2]
     force, *commands = re.findall("`([^`]*)`", advice(cluster, survivor)["m1 m2"])
-    for member in cluster.members:
-        member.kill()
+    cluster.kill()
     survivor.flags = [*FAST, force]
     survivor.start()
     for command in commands:
@@ -96,9 +94,3 @@ def test_keep_the_history_that_has_no_quorum(cluster):
             member.state = "existing"
             member.start()
     check_ends_with(cluster, "old")
-
-
-for test in tally.scenarios(globals()):
-    with Cluster(3, *FAST) as members:
-        tally.scenario(test, members, state=members.last_words)
-tally.end()
