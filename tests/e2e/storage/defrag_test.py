@@ -5,13 +5,13 @@ import json
 import os
 import random
 import subprocess
-import threading
 import time
 
-from harness import tally
-from harness.member import Member
-from harness.programs import KEDGECTL, begin, kedgectl, said, skip_without_failpoints
+import pytest
+
+from harness.programs import KEDGECTL, begin, kedgectl, said
 from harness.tally import check
+from harness.writer import Writer
 
 UNHEARD = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
 VALUE = "v" * 20000
@@ -48,6 +48,7 @@ def compact(member):
     return revision
 
 
+@pytest.mark.quick
 def test_the_file_gets_smaller_while_clients_read_and_write(member):
     fill(member)
     ctl(member, "put", "stays", "here")
@@ -57,29 +58,15 @@ def test_the_file_gets_smaller_while_clients_read_and_write(member):
     before = status(member)
     revision = before["header"]["revision"]
     content = hash_at(member, revision)
-    over, faults = threading.Event(), []
 
-    def work(n):
-        count = 0
-        try:
-            while not over.is_set():
-                count += 1
-                ctl(member, "put", f"w{n}", str(count))
-                got = ctl(member, "get", f"w{n}", "--print-value-only").strip()
-                check(got == str(count), f"read {got} after {count} was written")
-        except Exception as error:  # noqa: BLE001
-            faults.append(error)
+    def work(n, count):
+        ctl(member, "put", f"w{n}", str(count))
+        got = ctl(member, "get", f"w{n}", "--print-value-only").strip()
+        check(got == str(count), f"read {got} after {count} was written")
 
-    threads = [threading.Thread(target=work, args=(n,)) for n in range(2)]
-    for thread in threads:
-        thread.start()
-    for _ in range(3):
-        ctl(member, "defrag")
-    over.set()
-    for thread in threads:
-        thread.join()
-    if faults:
-        raise faults[0]
+    with Writer(lambda count: work(0, count), pause=0), Writer(lambda count: work(1, count), pause=0):
+        for _ in range(3):
+            ctl(member, "defrag")
     after = status(member)
     check(int(after["dbSize"]) * 4 <= int(before["dbSize"]), f"{before['dbSize']} bytes before, {after['dbSize']} after")
     size = os.path.getsize(os.path.join(member.data, "member/snap/db"))
@@ -91,6 +78,7 @@ def test_the_file_gets_smaller_while_clients_read_and_write(member):
     check(again == content and stays.strip() == "here", f"after a restart: hash {again}, was {content}; {stays}")
 
 
+@pytest.mark.flags("--quota-backend-bytes=16777216")
 def test_a_store_at_its_quota_is_written_to_again(member):
     refused = fill(member, keys=2000)
     reached = refused.status != 0 and "database space exceeded" in refused.errors
@@ -104,6 +92,7 @@ def test_a_store_at_its_quota_is_written_to_again(member):
     check(again.status == 0, f"still no room: {again.errors[:300]}, {status(member)}")
 
 
+@pytest.mark.flags("--backend-map-bytes=33554432", "--quota-backend-bytes=-1")
 def test_a_store_at_the_end_of_its_address_space_is_written_to_again(member):
     test_a_store_at_its_quota_is_written_to_again(member)
 
@@ -122,16 +111,16 @@ def test_a_kill_at_any_moment_leaves_the_store_as_it_was(member):
         asked = begin(KEDGECTL, f"--endpoints={member.endpoint}", "defrag", **UNHEARD)
         time.sleep(random.uniform(0, 0.12))
         member.kill()
-        asked.wait(30)
+        asked.kill()  # it would wait for the member until its timeout
         member.start()
         check(hash_at(member, last) == content, f"attempt {attempt}: the history's hash has changed")
         left = [name for name in os.listdir(os.path.join(member.data, "member/snap")) if "tmp" in name]
         check(not left, f"attempt {attempt}: {left} are left")
 
 
+@pytest.mark.failpoints
 def test_a_crash_at_each_step_leaves_the_store_as_it_was(member):
     """etcd#14685: the revision and the hash are those of before, whatever was applied meanwhile."""
-    skip_without_failpoints()
     # After a failed rename the member must exit too, because the next start removes the copy as a leftover.
     for step in ("defragBeforeCopy=panic", "defragBeforeRename=panic", 'defragBeforeRename=return("")', "defragAfterRename=panic"):
         member.stop()
@@ -151,22 +140,3 @@ def test_a_crash_at_each_step_leaves_the_store_as_it_was(member):
         member.environment = {}
         member.start()
         check(hash_at(member, last) == content and status(member)["header"]["revision"] >= last, f"{step}: another content")
-
-
-FLAGS = {
-    test_a_store_at_its_quota_is_written_to_again: ["--quota-backend-bytes=16777216"],
-    test_a_store_at_the_end_of_its_address_space_is_written_to_again: [
-        "--backend-map-bytes=33554432",
-        "--quota-backend-bytes=-1",
-    ],
-}
-
-
-def main():
-    for test in tally.scenarios(globals()):
-        with Member(*FLAGS.get(test, [])) as member:
-            tally.scenario(lambda: test(member.start()), name=test.__name__, state=member.output)
-    tally.end()
-
-
-main()

@@ -2,22 +2,16 @@
 space again the member recovers by itself, its alarm included. Needs root, for a small file system of its own."""
 
 import os
-import subprocess
-import tempfile
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
-from harness import filler, programs, tally
+from harness import filler, programs
 from harness.member import Member
 from harness.tally import expect
-
-folder = tempfile.mkdtemp(prefix="kedge-full.")
-if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=600m", "tmpfs", folder], capture_output=True).returncode != 0:
-    os.rmdir(folder)
-    tally.skip_all("no file system can be mounted here")
 
 
 def put(kv, key, value):
@@ -26,16 +20,6 @@ def put(kv, key, value):
         return grpc.StatusCode.OK
     except grpc.RpcError as error:
         return error.code()
-
-
-def fill(path):
-    with open(path, "wb", buffering=0) as f:  # nothing is left for the close, which would fail too
-        block = bytes(1 << 16)
-        try:
-            while f.write(block) > 0:
-                pass
-        except OSError:
-            pass
 
 
 def expect_in_snapshot(member, acknowledged):
@@ -52,9 +36,10 @@ def expect_in_snapshot(member, acknowledged):
         expect("the snapshot has every acknowledged write", not lost, str(lost[:5]))
 
 
-member = Member()
-member.data = os.path.join(folder, "data")
-try:
+@pytest.mark.root
+def test_a_member_survives_a_full_disk():
+    folder, member = filler.mount(600), Member()
+    member.data = os.path.join(folder, "data")
     member.start()
     channel = grpc.insecure_channel(member.endpoint)
     kv, lease, maintenance = stubs.KVStub(channel), stubs.LeaseStub(channel), stubs.MaintenanceStub(channel)
@@ -63,7 +48,7 @@ try:
     for i in range(100):
         expect("put with room", put(kv, b"early/%d" % i, b"v") == grpc.StatusCode.OK)
         acknowledged[b"early/%d" % i] = b"v"
-    fill(os.path.join(folder, "filler"))
+    filler.leave(folder, 0)
     value = os.urandom(500000)
     codes = []
     end = time.monotonic() + 60
@@ -90,7 +75,7 @@ try:
         time.sleep(0.2)
     expect("the alarm is off", not maintenance.Alarm(pb.AlarmRequest(), timeout=10).alarms)
     # stopping and starting on a full disk
-    fill(os.path.join(folder, "filler"))
+    filler.leave(folder, 0)
     end = time.monotonic() + 60
     while time.monotonic() < end:
         key = b"last/%d" % len(acknowledged)
@@ -133,10 +118,3 @@ try:
         least = min(least, filler.room(folder))
     expect("nobody takes the last of the space to give it back", least > 30 << 20, f"{least} bytes were left")
     member.stop()
-except Exception as error:
-    expect("the run", False, f"{type(error).__name__}: {error}\n{member.output()}")
-finally:
-    member.close()
-    subprocess.run(["umount", folder])
-    os.rmdir(folder)
-tally.end()

@@ -2,25 +2,33 @@
 disk it is, and that member comes back by itself when there is space. Needs root, for a small file system of its own."""
 
 import os
-import subprocess
-import tempfile
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import filler, programs, tally
-from harness.cluster import Cluster, Stubs, put
+from harness import filler, programs
+from harness.cluster import Cluster, Stubs, id_of, put, status_of
 from harness.clients.findings import wait_for_finding
 from harness.clients.gateway import b64, call, post, token_of
 from harness.clients.metrics_page import Page, metric
 from harness.ports import free_port
 from harness.tally import check, check_equal, until, wait_for
 
-folder = tempfile.mkdtemp(prefix="kedge-one-full.")
-if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=400m", "tmpfs", folder], capture_output=True).returncode != 0:
-    os.rmdir(folder)
-    tally.skip_all("no file system can be mounted here")
+pytestmark = pytest.mark.root
+
+
+@pytest.fixture
+def folder():
+    return filler.mount(400)
+
+
+@pytest.fixture
+def cluster(folder):
+    with Cluster(3, "--bcrypt-cost=4") as cluster:
+        cluster.members[2].data = os.path.join(folder, "data")
+        yield cluster.start()
 
 
 def takes(member):
@@ -30,14 +38,9 @@ def takes(member):
         return False
 
 
-def status(member):
-    with Stubs(member) as s:
-        return s.maintenance.Status(pb.StatusRequest(), timeout=10)
-
-
 def errors(member):
     """The status with fields that this client doesn't know, the errors among them."""
-    return status(member).SerializeToString()
+    return status_of(member).SerializeToString()
 
 
 def alarms(member):
@@ -49,12 +52,12 @@ def lead(cluster, member):
     leader = cluster.leader()
     if leader is not member:
         with Stubs(leader) as s:
-            s.maintenance.MoveLeader(pb.MoveLeaderRequest(targetID=status(member).header.member_id), timeout=10)
+            s.maintenance.MoveLeader(pb.MoveLeaderRequest(targetID=id_of(member)), timeout=10)
         check(cluster.leader() is member, "it doesn't lead")
 
 
 def comes_back(cluster, small):
-    os.unlink(os.path.join(folder, "filler"))
+    os.unlink(os.path.join(os.path.dirname(small.data), "filler"))
     wait_for("writes at the member that has space again", lambda: small.is_ready() and takes(small))
     cluster.same_hash()
 
@@ -68,9 +71,10 @@ def check_clients_are_served(small):
         check(health.status != 0 and "no space left on this member's disk" in health.errors + health.out, f"{program} names no cause: {health}")
 
 
-def test_a_follower_with_a_full_disk_stops_nobody(cluster, small, others):
+def test_a_follower_with_a_full_disk_stops_nobody(cluster, folder):
+    *others, small = cluster.members
     lead(cluster, others[0])
-    small_id = status(small).header.member_id
+    small_id = id_of(small)
     filler.leave(folder, 50_000_000)
     wait_for("the metric of free space", lambda: Page(small).value("kedge_disk_free_bytes", dir="data") < 60_000_000, pause=0.2)
     wait_for_finding(others[0], "disk-low")
@@ -95,7 +99,8 @@ def test_a_follower_with_a_full_disk_stops_nobody(cluster, small, others):
     comes_back(cluster, small)
 
 
-def test_a_leader_with_a_full_disk_hands_over(cluster, small, others):
+def test_a_leader_with_a_full_disk_hands_over(cluster, folder):
+    *others, small = cluster.members
     lead(cluster, small)
     filler.leave(folder, 0)
     begin = time.monotonic()
@@ -114,9 +119,10 @@ def test_a_leader_with_a_full_disk_hands_over(cluster, small, others):
     comes_back(cluster, small)
 
 
-def test_a_revoked_root_cannot_change_the_membership_through_a_full_member(cluster, small, others):
+def test_a_revoked_root_cannot_change_the_membership_through_a_full_member(cluster, folder):
     """The full member does not receive the revocation, so by its own state the user still has the root role."""
-    leader, other = others[0], status(others[1]).header.member_id
+    *others, small = cluster.members
+    leader, other = others[0], id_of(others[1])
     lead(cluster, leader)
     for name in ("root", "ann"):
         post(leader, "auth/user/add", {"name": name, "password": "p"})
@@ -145,27 +151,12 @@ def test_a_revoked_root_cannot_change_the_membership_through_a_full_member(clust
     comes_back(cluster, small)
 
 
-def test_the_last_member_gives_a_snapshot_from_a_full_disk(cluster, small, others):
+def test_the_last_member_gives_a_snapshot_from_a_full_disk(cluster, folder):
+    *others, small = cluster.members
     lead(cluster, others[0])
     filler.leave(folder, 0)
     wait_for("its own status", lambda: put(others[0], b"k", bytes(1000000)) and b"this member's disk" in errors(small), 30)
     for member in others:
         member.kill()
-    wait_for("the loss of the leader", lambda: status(small).leader == 0)
+    wait_for("the loss of the leader", lambda: status_of(small).leader == 0)
     programs.said(small, "snapshot", "save", os.path.join(small.folder, "last.db"))
-
-
-cluster = Cluster(3, "--bcrypt-cost=4")
-small = cluster.members[2]
-small.data = os.path.join(folder, "data")
-try:
-    cluster.start()
-    tally.in_turn([test_a_follower_with_a_full_disk_stops_nobody, test_a_leader_with_a_full_disk_hands_over,
-                   test_a_revoked_root_cannot_change_the_membership_through_a_full_member,
-                   test_the_last_member_gives_a_snapshot_from_a_full_disk], cluster, small,
-                  cluster.members[:2], state=cluster.last_words)
-finally:
-    cluster.close()
-    subprocess.run(["umount", folder])
-    os.rmdir(folder)
-tally.end()

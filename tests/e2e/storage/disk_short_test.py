@@ -3,31 +3,16 @@ cuts the store's write short before the step that it has no room for. LMDB tells
 takes it for what it is, and goes on. Needs root, for a small file system of its own."""
 
 import os
-import subprocess
-import tempfile
 import threading
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import filler, tally
+from harness import filler
 from harness.cluster import Stubs
 from harness.member import Member
 from harness.tally import check, until
-
-folder = tempfile.mkdtemp(prefix="kedge-short.")
-image = folder + ".ext4"
-with open(image, "wb") as f:
-    f.truncate(220 << 20)
-try:
-    mounted = [subprocess.run(c, capture_output=True).returncode for c in (["mkfs.ext4", "-q", "-m", "0", image],
-                                                                           ["mount", "-o", "loop", image, folder])] == [0, 0]
-except FileNotFoundError:
-    mounted = False
-if not mounted:
-    os.unlink(image)
-    os.rmdir(folder)
-    tally.skip_all("no file system can be mounted here")
 
 
 def put(member, i):
@@ -39,7 +24,11 @@ def put(member, i):
         return False
 
 
-def test_a_write_that_is_cut_short_is_lack_of_space(member):
+@pytest.mark.root
+def test_a_write_that_is_cut_short_is_lack_of_space():
+    folder, member = filler.mount(220, "ext4"), Member()
+    member.data = os.path.join(folder, "data")
+    member.start()
     filler.leave(folder, 12_000_000)
     for begin in range(1, 25, 6):
         puts = [threading.Thread(target=put, args=(member, begin + i)) for i in range(6)]
@@ -53,15 +42,3 @@ def test_a_write_that_is_cut_short_is_lack_of_space(member):
     member.kill()
     member.start()
     check(put(member, 0), "a put after a restart")
-
-
-member = Member()
-member.data = os.path.join(folder, "data")
-try:
-    tally.scenario(test_a_write_that_is_cut_short_is_lack_of_space, member.start(), state=member.output)
-finally:
-    member.close()
-    subprocess.run(["umount", folder])
-    os.rmdir(folder)
-    os.unlink(image)
-tally.end()

@@ -3,13 +3,20 @@ a compaction has made room, the alarm ends by itself, on one member and on three
 
 import time
 
-from harness import tally
+import pytest
+
 from harness.cluster import Cluster
 from harness.programs import kedgectl, said
 from harness.tally import check, check_equal, wait_for
 
 QUOTA = 32 << 20
 VALUE = "v" * 1000000
+
+
+@pytest.fixture(params=[1, 3])
+def cluster(request):
+    with Cluster(request.param, f"--quota-backend-bytes={QUOTA}") as cluster:
+        yield cluster.start()
 
 
 def put(at):
@@ -40,6 +47,7 @@ def test_the_recipe_of_the_manual_leaves_a_store_that_is_written_to(cluster):
     check_equal("alarms", said(leader, "alarm", "list"), "")
 
 
+@pytest.mark.parametrize("cluster", [pytest.param(1, marks=pytest.mark.quick), 3], indirect=True)
 def test_after_a_compaction_the_alarm_ends_by_itself(cluster):
     leader = cluster.leader()
     said(leader, "compact", fill(leader))
@@ -57,11 +65,3 @@ def test_without_room_the_alarm_stays(cluster):
     time.sleep(5)
     check("NOSPACE" in said(leader, "alarm", "list"), "it is gone")
     check("database space exceeded" in put(leader).errors, "a write is taken")
-
-
-for size in (1, 3):
-    with Cluster(size, f"--quota-backend-bytes={QUOTA}") as cluster:
-        cluster.start()
-        for test in tally.scenarios(globals()):
-            tally.scenario(test, cluster, name=f"{test.__name__}, members: {size}", state=cluster.last_words)
-tally.end()

@@ -6,11 +6,23 @@ import os
 import re
 import shutil
 
+import pytest
+
 from harness.clients.gateway import post
 from harness.member import Member
-from harness.tally import end, expect, scenario
+from harness.tally import expect
 
 ANEW = "does not match the database; rebuilding the index"
+LARGE = ["--backend-check-first-bytes=0"]
+
+
+@pytest.fixture(params=[pytest.param([], id="small", marks=pytest.mark.quick), pytest.param(LARGE, id="large")])
+def member(request):
+    one = Member(*request.param).start()
+    put(one, 100, "MQ==")
+    post(one, "kv/deleterange", {"key": "a001"})
+    post(one, "kv/put", {"key": "long" * 100, "value": "MQ=="})
+    return one
 
 
 def left(member):
@@ -138,6 +150,7 @@ def test_one_that_nobody_may_read_is_said(member):
     member.start()
 
 
+@pytest.mark.parametrize("member", [LARGE], ids=["large"], indirect=True)
 def test_damage_behind_the_start(member):
     """A large store is served before all of it was checked, and ends the member when damage is found."""
     stopped(member)
@@ -158,23 +171,3 @@ def test_damage_behind_the_start(member):
     expect("with the next step", "run `mv " in said or "`kedgeutl snapshot restore" in said, said[-700:])
     expect("and leaves the file as it was", os.path.getsize(path) == len(content))
     expect("the next start builds the index anew", not os.path.exists(left(member)))
-
-
-def main():
-    """As a small store, and as a large one."""
-    tests = [test_it_is_used, test_a_store_that_went_on_without_it, test_an_empty_one_half_of_one_and_zeroes,
-             test_one_that_is_newer_than_the_store, test_a_kill_after_the_store_was_defragmented,
-             test_a_kill_while_one_is_written, test_a_kill_after_changes, test_one_that_nobody_may_read_is_said]
-    for flags, last in ((), ()), (("--backend-check-first-bytes=0",), (test_damage_behind_the_start,)):
-        with Member(*flags) as one:
-            one.start()
-            put(one, 100, "MQ==")
-            post(one, "kv/deleterange", {"key": "a001"})
-            post(one, "kv/put", {"key": "long" * 100, "value": "MQ=="})
-            for test in (*tests, *last):
-                scenario(test, one, state=one.output)
-    end()
-
-
-if __name__ == "__main__":
-    main()

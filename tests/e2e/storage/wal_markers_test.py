@@ -3,10 +3,14 @@
 import glob
 import os
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
 from harness.member import Member
 from harness.programs import said
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.quick
 
 FAST = ("--heartbeat-interval=10", "--election-timeout=100")
 KEYS = 20
@@ -45,8 +49,8 @@ def ends_with_marker(path):
     return data[last + 8:last + 10] == b"\x08\x04"
 
 
-def test_a_hole_in_the_last_acknowledged_write_is_not_cut_off(member):
-    member.flags += ["--self-heal=off", "--backend-batch-interval=1h"]
+def test_a_hole_in_the_last_acknowledged_write_is_not_cut_off():
+    member = Member(*FAST, "--self-heal=off", "--backend-batch-interval=1h")
     put_keys(member.start(), "a")
     wait_for("the marker of an idle log", lambda: ends_with_marker(only_segment(member)))
     member.kill()
@@ -58,7 +62,8 @@ def test_a_hole_in_the_last_acknowledged_write_is_not_cut_off(member):
     check(head_of(only_segment(member)) == before, "the segment was changed")
 
 
-def test_damage_in_the_last_write_of_an_idle_member_is_repaired(member):
+def test_damage_in_the_last_write_of_an_idle_member_is_repaired():
+    member = Member(*FAST)
     put_keys(member.start(), "a")
     said(member, "defrag")  # the database now has every key, and a new commit index waits for the WAL
     wait_for("the marker of an idle log", lambda: ends_with_marker(only_segment(member)))
@@ -67,8 +72,9 @@ def test_damage_in_the_last_write_of_an_idle_member_is_repaired(member):
     check_equal("keys", count_keys(member.start()), KEYS)
 
 
-def test_etcd_reads_markers_and_a_rebased_log(member):
-    reader = programs.ETCD if programs.is_there(programs.ETCD) else programs.KEDGE
+@pytest.mark.etcd
+def test_etcd_reads_markers_and_a_rebased_log():
+    member = Member(*FAST)
     put_keys(member.start(), "a")
     member.stop()
     zero_a_sector_of(member, "a05")
@@ -76,20 +82,9 @@ def test_etcd_reads_markers_and_a_rebased_log(member):
     put_keys(member.start(), "b")
     member.stop()
     check(os.path.basename(only_segment(member)).startswith("0000000000000001-"), "the log was not rebased")
-    member.program, member.flags = reader, list(FAST)
+    member.program, member.flags = programs.ETCD, list(FAST)
     check_equal("keys that etcd has", count_keys(member.start()), 2 * KEYS)
     said(member, "put", "c", "written by etcd")
     member.stop()
     member.program = programs.KEDGE
     check_equal("keys that kedge has afterwards", count_keys(member.start()), 2 * KEYS + 1)
-
-
-def main() -> None:
-    for test in tally.scenarios(globals()):
-        with Member(*FAST) as member:
-            tally.scenario(test, member, state=member.output)
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()
