@@ -16,12 +16,12 @@ import time
 import urllib.request
 
 import grpc
-from e2e.repair.self_repair_test import attempt
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness import programs
 from harness.cluster import Cluster, Stubs
 from harness.programs import kedgectl, said
+from harness.subjects.repair import attempt
 from harness.tally import check, wait_for
 from stress.matrix_cells import ROTTING
 
@@ -148,8 +148,8 @@ def member_list(member):
 class Site:
     """The members keep their addresses from cell to cell, so each past is built once and then copied."""
 
-    def __init__(self):
-        self.cluster = Cluster(3)
+    def __init__(self, *flags):
+        self.cluster = Cluster(3, *FLAGS, *flags)
         self.members = self.cluster.members
         self.directory = tempfile.mkdtemp(prefix="kedge-matrix.")
         self.past = self.backup = None
@@ -160,9 +160,8 @@ class Site:
         shutil.rmtree(self.directory)
 
     def clear(self):
+        self.cluster.kill()
         for member in self.members:
-            if member.running():
-                member.kill()
             member.process, member.data = None, f"{member.folder}/data"
             for path in glob.glob(f"{member.data}*"):
                 shutil.rmtree(path)
@@ -170,7 +169,7 @@ class Site:
 
     def configure(self, cell, program):
         for i, member in enumerate(self.members):
-            member.program, member.flags = program, list(FLAGS)
+            member.program, member.flags = program, list(self.cluster.flags)
             member.environment = {"KEDGE_TEST_WAL_SEGMENT_BYTES": "64KiB"}
             member.initial, member.state = self.cluster.initial(), "new"
             if cell.origin == "grown":
@@ -209,8 +208,8 @@ class Site:
                 said(first, "snapshot", "save", self.backup)
         for member in self.members:
             member.process.send_signal(signal.SIGSTOP)
+        self.cluster.kill()
         for member in self.members:
-            member.kill()
             copy(member.data, f"{self.past}/{member.name}")
 
     def prepare(self, cell, program):
@@ -258,6 +257,9 @@ class Site:
         usual, member.flags = member.flags, [*member.flags, *once]
         member.begin()
         member.flags = usual
+        member.process.may_exit(0, 1)  # it was removed, or it refuses its data
+        if member.program == programs.ETCD:
+            member.process.may_exit(2)  # a panic
 
     def log(self, member):
         """The lines since the member's last start."""

@@ -1,30 +1,23 @@
 """What a start that is refused advises, followed to the letter: each way leads to a member that serves its data."""
 
-import json
 import os
 import re
 import shutil
 import signal
 import subprocess
 
-from harness import programs, tally
-from harness.cluster import Cluster
+import pytest
+
+from harness import programs
 from harness.clients.gateway import b64, post, put
+from harness.cluster import Cluster
 from harness.member import Member
+from harness.subjects.repair import refusal
 from harness.tally import check, until
 
 
 def get(member, key):
     return any(post(member, "kv/range", {"key": b64(key)}).get("kvs", []))
-
-
-def refusal(member, *words):
-    """The last line of a start that ends with status 1, which has these words."""
-    member.begin()
-    check(until(lambda: not member.running(), 30), f"it runs:\n{member.output(5)}")
-    line = member.output(1)
-    check(member.process.returncode == 1 and all(word in line for word in words), f"{member.process.returncode}: {line}")
-    return json.loads(line)
 
 
 def commands(text):
@@ -56,65 +49,64 @@ def restored(member, refused):
     member.start()
 
 
-class Lone:
-    """A member with something in it, stopped, for `with`."""
-
-    def __init__(self, *flags, program=None):
-        self.member = Member(*flags, program=program)
-        self.member.environment = {"KEDGE_SELF_HEAL": "off"}  # self_repair_test.py has the default
-
-    def __enter__(self):
-        put(self.member.start(), "a")
-        self.member.stop()
-        return self.member
-
-    def __exit__(self, *_):
-        self.member.close()
+def lone(*flags, program=None):
+    """A member with something in it, stopped."""
+    member = Member(*flags, program=program)
+    member.environment = {"KEDGE_SELF_HEAL": "off"}  # self_repair_test.py has the default
+    put(member.start(), "a")
+    member.stop()
+    return member
 
 
-def test_only_the_store_was_saved():
-    with Lone() as member:
-        shutil.rmtree(f"{member.data}/member/wal")
-        restored(member, refusal(member, "there is a database but no write-ahead log"))
-        check(get(member, "a"), "the key is gone")
+@pytest.fixture
+def member():
+    return lone()
 
 
-def test_a_forgotten_wal_dir():
-    with Lone() as member:
-        wal = os.path.join(member.folder, "log of its own")
-        os.rename(f"{member.data}/member/wal", wal)
-        said = refusal(member, "there is a database but no write-ahead log", "if the WAL has a dedicated directory")
-        check("--wal-dir" in said["advice"], said)
-        member.flags = [f"--wal-dir={wal}"]
-        check(get(member.start(), "a"), "the key is gone")
+@pytest.mark.quick
+def test_only_the_store_was_saved(member):
+    shutil.rmtree(f"{member.data}/member/wal")
+    restored(member, refusal(member, "there is a database but no write-ahead log"))
+    check(get(member, "a"), "the key is gone")
 
 
-def test_a_wal_dir_too_many():
-    with Lone() as member:
-        member.flags = [f"--wal-dir={member.folder}/elsewhere"]
-        refusal(member, f"there is a WAL in {member.data}/member/wal: to use it, omit --wal-dir")
-        member.flags = []
-        check(get(member.start(), "a"), "the key is gone")
+@pytest.mark.quick
+def test_a_forgotten_wal_dir(member):
+    wal = os.path.join(member.folder, "log of its own")
+    os.rename(f"{member.data}/member/wal", wal)
+    said = refusal(member, "there is a database but no write-ahead log", "if the WAL has a dedicated directory")
+    check("--wal-dir" in said["advice"], said)
+    member.flags = [f"--wal-dir={wal}"]
+    check(get(member.start(), "a"), "the key is gone")
 
 
+@pytest.mark.quick
+def test_a_wal_dir_too_many(member):
+    member.flags = [f"--wal-dir={member.folder}/elsewhere"]
+    refusal(member, f"there is a WAL in {member.data}/member/wal: to use it, omit --wal-dir")
+    member.flags = []
+    check(get(member.start(), "a"), "the key is gone")
+
+
+@pytest.mark.quick
 def test_the_store_of_another_member():
-    with Lone() as member, Lone() as other:
-        shutil.copy(f"{other.data}/member/snap/db", f"{member.data}/member/snap/db")
-        restored(member, refusal(member, "the database belongs to another member", "were directories swapped?"))
-        check(get(member, "a"), "the key is gone")
+    member, other = lone(), lone()
+    shutil.copy(f"{other.data}/member/snap/db", f"{member.data}/member/snap/db")
+    restored(member, refusal(member, "the database belongs to another member", "were directories swapped?"))
+    check(get(member, "a"), "the key is gone")
 
 
-def test_a_log_that_is_an_older_copy():
-    with Lone() as member:
-        shutil.copytree(f"{member.data}/member/wal", f"{member.folder}/older")
-        member.start()
-        for i in range(30):
-            put(member, f"later{i}")
-        member.stop()
-        shutil.rmtree(f"{member.data}/member/wal")
-        os.rename(f"{member.folder}/older", f"{member.data}/member/wal")
-        restored(member, refusal(member, "ends before the database's last applied entry", "the WAL is an older copy"))
-        check(get(member, "later29"), "the last key is gone")
+@pytest.mark.quick
+def test_a_log_that_is_an_older_copy(member):
+    shutil.copytree(f"{member.data}/member/wal", f"{member.folder}/older")
+    member.start()
+    for i in range(30):
+        put(member, f"later{i}")
+    member.stop()
+    shutil.rmtree(f"{member.data}/member/wal")
+    os.rename(f"{member.folder}/older", f"{member.data}/member/wal")
+    restored(member, refusal(member, "ends before the database's last applied entry", "the WAL is an older copy"))
+    check(get(member, "later29"), "the last key is gone")
 
 
 def damage(path, offset=0):
@@ -123,43 +115,43 @@ def damage(path, offset=0):
         f.write(b"damaged")
 
 
-def test_a_damaged_store_beside_a_whole_log():
-    with Lone() as member:
-        damage(f"{member.data}/member/snap/db")
-        type_in(commands(refusal(member, "failed to open the database", "the WAL has every entry")["advice"])[0])
-        check(get(member.start(), "a"), "the key is gone")
+@pytest.mark.quick
+def test_a_damaged_store_beside_a_whole_log(member):
+    damage(f"{member.data}/member/snap/db")
+    type_in(commands(refusal(member, "failed to open the database", "the WAL has every entry")["advice"])[0])
+    check(get(member.start(), "a"), "the key is gone")
 
 
+@pytest.mark.quick
 def test_a_damaged_store_and_a_backup():
-    with Lone("--snapshot-count=10", "--snapshot-catchup-entries=1") as member:
-        backup = f"{member.folder}/backup"
-        member.start()
-        for i in range(30):
-            put(member, f"b{i}")
-        programs.said(member, "snapshot", "save", backup)
-        member.stop()
-        damage(f"{member.data}/member/snap/db")
-        said = refusal(member, "failed to open the database", "restore a backup with")
-        restored(member, {"advice": said["advice"].replace("BACKUP", backup)})
-        check(get(member, "b29"), "the key is gone")
+    member = lone("--snapshot-count=10", "--snapshot-catchup-entries=1")
+    backup = f"{member.folder}/backup"
+    member.start()
+    for i in range(30):
+        put(member, f"b{i}")
+    programs.said(member, "snapshot", "save", backup)
+    member.stop()
+    damage(f"{member.data}/member/snap/db")
+    said = refusal(member, "failed to open the database", "restore a backup with")
+    restored(member, {"advice": said["advice"].replace("BACKUP", backup)})
+    check(get(member, "b29"), "the key is gone")
 
 
-def test_a_damaged_log():
-    with Lone() as member:
-        folder = f"{member.data}/member/wal"
-        damage(os.path.join(folder, next(f for f in os.listdir(folder) if f.endswith(".wal"))), 300)
-        restored(member, refusal(member, "failed to read the write-ahead log", "intact copy"))
-        check(get(member, "a"), "the key is gone")
+@pytest.mark.quick
+def test_a_damaged_log(member):
+    folder = f"{member.data}/member/wal"
+    damage(os.path.join(folder, next(f for f in os.listdir(folder) if f.endswith(".wal"))), 300)
+    restored(member, refusal(member, "failed to read the write-ahead log", "intact copy"))
+    check(get(member, "a"), "the key is gone")
 
 
+@pytest.mark.etcd
 def test_a_store_of_etcds_without_its_log():
-    if not programs.is_there(programs.ETCD):
-        raise tally.Skipped("no official etcd here")
-    with Lone(program=programs.ETCD) as member:
-        member.program = programs.KEDGE
-        shutil.rmtree(f"{member.data}/member/wal")
-        restored(member, refusal(member, "cannot convert the etcd database", "it has no write-ahead log"))
-        check(get(member, "a"), "the key is gone")
+    member = lone(program=programs.ETCD)
+    member.program = programs.KEDGE
+    shutil.rmtree(f"{member.data}/member/wal")
+    restored(member, refusal(member, "cannot convert the etcd database", "it has no write-ahead log"))
+    check(get(member, "a"), "the key is gone")
 
 
 def life(member, backup, *keys):
@@ -177,29 +169,29 @@ def life(member, backup, *keys):
     return folder
 
 
-def test_a_restored_store_beside_an_older_log():
+@pytest.mark.quick
+def test_a_restored_store_beside_an_older_log(member):
     """Of the first life, or of an earlier restore: its entries are of keys that the store has not seen so."""
-    with Lone() as member:
-        backup = f"{member.folder}/backup"
-        shutil.copy(f"{member.data}/member/snap/db", backup)
-        earlier = life(member, backup, "earlier")
-        for older in (f"{member.folder}/data", earlier):
-            shutil.copy(f"{life(member, backup)}/member/snap/db", f"{older}/member/snap/db")
-            member.data = older
-            restored(member, refusal(member, "the database was restored from a backup", "use the whole directory"))
-            check(get(member, "a") and not get(member, "earlier"), "two lives are mixed")
-            member.stop()
+    backup = f"{member.folder}/backup"
+    shutil.copy(f"{member.data}/member/snap/db", backup)
+    earlier = life(member, backup, "earlier")
+    for older in (f"{member.folder}/data", earlier):
+        shutil.copy(f"{life(member, backup)}/member/snap/db", f"{older}/member/snap/db")
+        member.data = older
+        restored(member, refusal(member, "the database was restored from a backup", "use the whole directory"))
+        check(get(member, "a") and not get(member, "earlier"), "two lives are mixed")
+        member.stop()
 
 
-def test_a_store_and_a_log_of_two_lives():
-    with Lone() as member:
-        backup = f"{member.folder}/backup"
-        shutil.copy(f"{member.data}/member/snap/db", backup)
-        one, other = life(member, backup, "b", "c"), life(member, backup, "d", "e", "f", "g")
-        shutil.copy(f"{one}/member/snap/db", f"{other}/member/snap/db")
-        member.data = other
-        restored(member, refusal(member, "they come from different histories of this member"))
-        check(get(member, "c") and not get(member, "d"), "two lives are mixed")
+@pytest.mark.quick
+def test_a_store_and_a_log_of_two_lives(member):
+    backup = f"{member.folder}/backup"
+    shutil.copy(f"{member.data}/member/snap/db", backup)
+    one, other = life(member, backup, "b", "c"), life(member, backup, "d", "e", "f", "g")
+    shutil.copy(f"{one}/member/snap/db", f"{other}/member/snap/db")
+    member.data = other
+    restored(member, refusal(member, "they come from different histories of this member"))
+    check(get(member, "c") and not get(member, "d"), "two lives are mixed")
 
 
 # --- permissions ---
@@ -209,14 +201,8 @@ SOMEBODY = 65534
 
 def as_somebody(member):
     """The member's process is another user's, who may look into its folder."""
-    if os.geteuid() != 0:
-        raise tally.Skipped("only root can be somebody else")
-    wrapper = os.path.join(member.folder, "as-somebody")
-    with open(wrapper, "w", encoding="utf-8") as f:
-        f.write(f'#!/bin/sh\nexec setpriv --reuid={SOMEBODY} --regid={SOMEBODY} --clear-groups {member.program} "$@"\n')
-    os.chmod(wrapper, 0o755)
     os.chmod(member.folder, 0o755)
-    member.program = wrapper
+    member.under = ["setpriv", f"--reuid={SOMEBODY}", f"--regid={SOMEBODY}", "--clear-groups"]
 
 
 def permitted(member, path, owner=0):
@@ -227,61 +213,69 @@ def permitted(member, path, owner=0):
     member.start()
 
 
-def test_data_of_another_user():
-    with Lone() as member:
-        as_somebody(member)
-        permitted(member, member.data)
-        check(get(member, "a"), "the key is gone")
+@pytest.mark.root
+def test_data_of_another_user(member):
+    as_somebody(member)
+    permitted(member, member.data)
+    check(get(member, "a"), "the key is gone")
 
 
-def test_one_file_of_another_user():
+@pytest.mark.root
+def test_one_file_of_another_user(member):
     """A tool was run as root."""
-    with Lone() as member:
-        as_somebody(member)
-        subprocess.run(["chown", "-R", f"{SOMEBODY}", member.data], check=True)
-        os.chown(f"{member.data}/member/snap/db", 0, 0)
-        permitted(member, f"{member.data}/member/snap/db")
-        check(get(member, "a"), "the key is gone")
+    as_somebody(member)
+    subprocess.run(["chown", "-R", f"{SOMEBODY}", member.data], check=True)
+    os.chown(f"{member.data}/member/snap/db", 0, 0)
+    permitted(member, f"{member.data}/member/snap/db")
+    check(get(member, "a"), "the key is gone")
 
 
+@pytest.mark.root
 def test_a_folder_that_cannot_be_made():
-    with Member() as member:
-        as_somebody(member)
-        member.data = os.path.join(member.folder, "a/b/data")
-        permitted(member, member.folder)
-        member.stop()
-        member.flags = [f"--wal-dir={member.folder}/wal/x"]
-        said = refusal(member, f"{member.folder} is owned by user 0", "choose another directory with --wal-dir")
-        check(f"{member.folder}/wal/x" in said["advice"], said)
+    member = Member()
+    as_somebody(member)
+    member.data = os.path.join(member.folder, "a/b/data")
+    permitted(member, member.folder)
+    member.stop()
+    member.flags = [f"--wal-dir={member.folder}/wal/x"]
+    said = refusal(member, f"{member.folder} is owned by user 0", "choose another directory with --wal-dir")
+    check(f"{member.folder}/wal/x" in said["advice"], said)
 
 
-def test_a_folder_above_that_lets_nobody_through():
-    with Lone() as member:
-        as_somebody(member)
-        subprocess.run(["chown", "-R", f"{SOMEBODY}", member.data], check=True)
-        above = os.path.join(member.folder, "with blanks")
-        os.mkdir(above, 0o700)
-        os.rename(member.data, f"{above}/data")
-        member.data = f"{above}/data"
-        permitted(member, above)
-        check(get(member, "a"), "the key is gone")
-        member.stop()
-        os.chmod(member.data, 0o500)  # its own user took the right away
-        permitted(member, member.data, SOMEBODY)
+@pytest.mark.root
+def test_a_folder_above_that_lets_nobody_through(member):
+    as_somebody(member)
+    subprocess.run(["chown", "-R", f"{SOMEBODY}", member.data], check=True)
+    above = os.path.join(member.folder, "with blanks")
+    os.mkdir(above, 0o700)
+    os.rename(member.data, f"{above}/data")
+    member.data = f"{above}/data"
+    permitted(member, above)
+    check(get(member, "a"), "the key is gone")
+    member.stop()
+    os.chmod(member.data, 0o500)  # its own user took the right away
+    permitted(member, member.data, SOMEBODY)
 
 
-def test_a_tool_that_may_not_read():
-    with Lone() as member:
-        as_somebody(member)
-        for arguments in (["snapshot", "status", f"{member.data}/member/snap/db"], ["check", member.data],
-                          ["defrag", "--data-dir", member.data], ["snapshot", "restore", "/dev/null", "--data-dir", "/proc/x/y"]):
-            user = ["setpriv", f"--reuid={SOMEBODY}", f"--regid={SOMEBODY}", "--clear-groups"]
-            done = programs.run(*user, programs.KEDGEUTL, *arguments)
-            whose = f"{member.data} is owned by user 0" in done.errors
-            check(done.status != 0 and whose == ("/proc/x/y" not in arguments), done)
+@pytest.mark.root
+def test_a_tool_that_may_not_read(member):
+    as_somebody(member)
+    for arguments in (["snapshot", "status", f"{member.data}/member/snap/db"], ["check", member.data],
+                      ["defrag", "--data-dir", member.data], ["snapshot", "restore", "/dev/null", "--data-dir", "/proc/x/y"]):
+        done = programs.run(*member.under, programs.KEDGEUTL, *arguments)
+        whose = f"{member.data} is owned by user 0" in done.errors
+        check(done.status != 0 and whose == ("/proc/x/y" not in arguments), done)
 
 
 # --- members of a cluster ---
+
+
+@pytest.fixture
+def cluster():
+    cluster = Cluster(3, "--self-heal=off").start()
+    put(cluster.leader(), "a")
+    cluster.same_hash()
+    return cluster
 
 
 def type_all(cluster, text):
@@ -318,7 +312,6 @@ def lose_disk(member):
 
 
 def test_a_disk_that_was_lost(cluster):
-    put(cluster.leader(), "a")
     member = cluster.followers()[0]
     lose_disk(member)
     rejoin(cluster, member, refusal(member, "has already been bootstrapped")["error"])
@@ -356,6 +349,7 @@ def test_what_a_start_as_a_founder_left_is_no_hindrance(cluster):
     check(until(lambda: member.output(10000).count(begun) > before, 10), "it did not begin")
     for other in others:
         other.process.send_signal(signal.SIGCONT)
+    member.process.may_exit(0)
     check(until(lambda: not member.running(), 20), "it goes on")
     check("permanently removed" in member.output() and "unless it has already been added again" in member.output(), member.output())
     member.state = "existing"
@@ -365,34 +359,24 @@ def test_what_a_start_as_a_founder_left_is_no_hindrance(cluster):
 
 def test_a_member_that_was_not_added(cluster):
     member = cluster.joining()
-    try:
-        for state, words in (("existing", "This member was not added"), ("new", "is not (or no longer) part of it")):
-            member.state = state
-            rejoin_text = refusal(member, words)["error"]
-        rejoin(cluster, member, rejoin_text)
-        cluster.members.append(member)
-    finally:
-        if member not in cluster.members:
-            member.close()
+    for state, words in (("existing", "This member was not added"), ("new", "is not (or no longer) part of it")):
+        member.state = state
+        rejoin_text = refusal(member, words)["error"]
+    rejoin(cluster, member, rejoin_text)
 
 
 def test_a_first_start_without_the_cluster_is_no_hindrance(cluster):
     """The flags were forgotten: it led a cluster of its own, which nobody has written to."""
     member = cluster.joining()
     joins = member.initial
-    try:
-        cluster.change("add", member.name, f"--peer-urls={member.peer_url}")
-        member.state, member.initial = "new", f"{member.name}={member.peer_url}"
-        member.start()
-        member.stop()
-        member.start()
-        member.stop()
-        member.state, member.initial = "existing", joins
-        check(get(member.start(), "a"), "it is still alone")
-        cluster.members.append(member)
-    finally:
-        if member not in cluster.members:
-            member.close()
+    cluster.change("add", member.name, f"--peer-urls={member.peer_url}")
+    member.state, member.initial = "new", f"{member.name}={member.peer_url}"
+    member.start()
+    member.stop()
+    member.start()
+    member.stop()
+    member.state, member.initial = "existing", joins
+    check(get(member.start(), "a"), "it is still alone")
 
 
 def test_a_store_without_its_log_in_a_cluster(cluster):
@@ -430,17 +414,3 @@ def test_all_data_of_another_member(cluster):
     copy_from_another(cluster, member, shutil.copytree)
     rejoin(cluster, member, refusal(member, "the data directory belongs to another member")["advice"])
     check(cluster.running() == cluster.members, "a member that was well is gone")
-
-
-def main():
-    tests = tally.scenarios(globals())
-    alone = [test for test in tests if test.__code__.co_argcount == 0]
-    for test in alone:
-        tally.scenario(test)
-    with Cluster(3, "--self-heal=off") as cluster:
-        cluster.start()
-        tally.in_turn([test for test in tests if test not in alone], cluster, state=cluster.last_words)
-    tally.end()
-
-
-main()

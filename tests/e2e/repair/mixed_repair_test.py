@@ -1,12 +1,15 @@
-# Only in make prove with the thread sanitizer: self_repair_test.py runs the same threads.
 """Self-repair in clusters that etcd leads: each kind of repair works or declines with a reason, and a member that is
-healthy keeps its ID. The two clusters run side by side."""
+healthy keeps its ID."""
 
-import concurrent.futures
 import os
 import shutil
 
-from e2e.repair.self_repair_test import (
+import pytest
+
+from harness import programs
+from harness.cluster import Cluster
+from harness.member import Member
+from harness.subjects.repair import (
     FAST,
     SHORT_WAL,
     check_keys,
@@ -19,14 +22,12 @@ from e2e.repair.self_repair_test import (
     set_aside,
     store,
     value,
-    voters,
     wait_for_checkpoint,
+    wait_replaced,
 )
-
-from harness import programs, tally
-from harness.cluster import Cluster
-from harness.member import Member
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = [pytest.mark.etcd, pytest.mark.slow("self_repair_test.py runs the same threads", sanitizer="thread")]
 
 
 def let_etcd_lead(cluster):
@@ -45,7 +46,7 @@ def stopped(cluster):
     return member, old_id
 
 
-def test_the_wal_is_repaired_locally(cluster):
+def the_wal_is_repaired_locally(cluster):
     member, old_id = stopped(cluster)
     corrupt(segment(member), value(20))
     check_equal("the ID", check_keys(member.start(120)), old_id)
@@ -53,7 +54,7 @@ def test_the_wal_is_repaired_locally(cluster):
     cluster.same_hash(90)
 
 
-def test_a_wal_that_comes_back_keeps_the_id(cluster):
+def a_wal_that_comes_back_keeps_the_id(cluster):
     """As with a volume that is mounted late. The etcd peers make sure that no replacement happens in between."""
     member, old_id = stopped(cluster)
     member.flags.append("--self-heal=replace")
@@ -65,7 +66,7 @@ def test_a_wal_that_comes_back_keeps_the_id(cluster):
     check(not os.path.exists(f"{member.data}/member/repair-asked"), "it would still ask for a replacement")
 
 
-def test_one_command_replaces_a_member_that_etcd_cannot_help(cluster):
+def one_command_replaces_a_member_that_etcd_cannot_help(cluster):
     member, old_id = stopped(cluster)
     corrupt(store(member), value(20))
     refusal(member, "failed to open the database", "m2: it runs etcd", "`kedgectl member replace m1`")
@@ -80,7 +81,7 @@ def test_one_command_replaces_a_member_that_etcd_cannot_help(cluster):
     cluster.same_hash(90)
 
 
-def test_the_database_comes_from_the_kedge_follower(cluster):
+def the_database_comes_from_the_kedge_follower(cluster):
     member, old_id = stopped(cluster)
     corrupt(store(member), value(20))
     check_equal("the ID", check_keys(member.start(120)), old_id)
@@ -88,7 +89,7 @@ def test_the_database_comes_from_the_kedge_follower(cluster):
     cluster.same_hash(90)
 
 
-def test_a_duplicate_of_a_running_member_exits(cluster):
+def a_duplicate_of_a_running_member_exits(cluster):
     """If it waited, it would have the member removed as soon as that one is stopped for a while."""
     member = cluster.members[0]
     with Member(*member.flags, "--self-heal=replace", name=member.name) as duplicate:
@@ -96,7 +97,7 @@ def test_a_duplicate_of_a_running_member_exits(cluster):
         refusal(duplicate, f"already answers at {member.peer_url}")
 
 
-def test_a_wrong_wal_dir_is_no_lost_wal(cluster):
+def a_wrong_wal_dir_is_no_lost_wal(cluster):
     member, old_id = stopped(cluster)
     member.flags += ["--self-heal=replace", f"--wal-dir={member.folder}/wrong"]
     refusal(member, "omit --wal-dir")
@@ -104,16 +105,16 @@ def test_a_wrong_wal_dir_is_no_lost_wal(cluster):
     check_equal("the ID", check_keys(member.start(120)), old_id)
 
 
-def test_a_lost_disk_is_replaced_through_the_kedge_follower(cluster):
+def a_lost_disk_is_replaced_through_the_kedge_follower(cluster):
     member, old_id = stopped(cluster)
     shutil.rmtree(member.data)
     member.begin()
-    wait_for("three voters without the old ID", lambda: len(ids := voters(cluster)) == 3 and old_id not in ids, 180)
+    wait_replaced(cluster, old_id)
     check(check_keys(member) != old_id, "it has kept its ID")
     cluster.same_hash(90)
 
 
-def test_without_a_quorum_the_advice_names_the_survivor(cluster):
+def without_a_quorum_the_advice_names_the_survivor(cluster):
     member, _ = stopped(cluster)
     cluster.members[2].kill()
     os.truncate(segment(member), 0)
@@ -126,31 +127,26 @@ def test_without_a_quorum_the_advice_names_the_survivor(cluster):
     refusal(member, "--force-new-cluster")
 
 
-def on_cluster(etcd_count, *tests):
-    with Cluster(3, *FAST, *SHORT_WAL) as cluster:
-        for member in cluster.members[-etcd_count:]:
-            member.program = programs.ETCD
-        fill(cluster.start(wait=120).members[0])
-        wait_for_checkpoint(cluster.members[0])
-        tally.in_turn(tests, cluster, state=cluster.last_words)
+def mixed(etcd_count):
+    cluster = Cluster(3, *FAST, *SHORT_WAL)
+    for member in cluster.members[-etcd_count:]:
+        member.program = programs.ETCD
+    fill(cluster.start(wait=120).members[0])
+    wait_for_checkpoint(cluster.members[0])
+    return cluster
 
 
-def main():
-    if not programs.is_there(programs.ETCD):
-        tally.skip_all("no official etcd here")
-    with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        groups = [
-            pool.submit(on_cluster, 2, test_the_wal_is_repaired_locally, test_a_wal_that_comes_back_keeps_the_id,
-                        test_one_command_replaces_a_member_that_etcd_cannot_help),
-            pool.submit(on_cluster, 1, test_the_database_comes_from_the_kedge_follower,
-                        test_a_duplicate_of_a_running_member_exits, test_a_wrong_wal_dir_is_no_lost_wal,
-                        test_a_lost_disk_is_replaced_through_the_kedge_follower,
-                        test_without_a_quorum_the_advice_names_the_survivor),
-        ]
-        for group in groups:
-            group.result()
-    tally.end()
+def test_with_two_etcd_members():
+    cluster = mixed(2)
+    the_wal_is_repaired_locally(cluster)
+    a_wal_that_comes_back_keeps_the_id(cluster)
+    one_command_replaces_a_member_that_etcd_cannot_help(cluster)
 
 
-if __name__ == "__main__":
-    main()
+def test_with_one_etcd_member():
+    cluster = mixed(1)
+    the_database_comes_from_the_kedge_follower(cluster)
+    a_duplicate_of_a_running_member_exits(cluster)
+    a_wrong_wal_dir_is_no_lost_wal(cluster)
+    a_lost_disk_is_replaced_through_the_kedge_follower(cluster)
+    without_a_quorum_the_advice_names_the_survivor(cluster)

@@ -8,11 +8,14 @@ import json
 import os
 import ssl
 import struct
-import tempfile
 
-from harness import certificates, programs, tally
+import pytest
+
+from harness import certificates, programs
 from harness.cluster import Cluster, Stubs, pb
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.exposed
 
 STATUS, SNAPSHOT, REPLACE = "/kedge/repair/status", "/kedge/repair/snapshot?min-index=1", "/kedge/repair/replace"
 SECRET = b"only for members"
@@ -75,7 +78,7 @@ def put(cluster, key, value):
     cluster.same_hash()
 
 
-def test_a_running_member_gets_no_snapshot(cluster, asker):
+def a_running_member_gets_no_snapshot(cluster, asker):
     def is_refused():
         status, body = asker.ask(SNAPSHOT)
         return status == 503 and b"still connected" in body
@@ -85,7 +88,7 @@ def test_a_running_member_gets_no_snapshot(cluster, asker):
     asker.refused(503, "", REPLACE, cluster.members[2].peer_url)
 
 
-def test_a_stopped_member_gets_a_snapshot(cluster, asker):
+def a_stopped_member_gets_a_snapshot(cluster, asker):
     put(cluster, "secret", SECRET)
     cluster.members[2].stop()
     path = os.path.join(asker.server.folder, "fetched.db")
@@ -95,7 +98,7 @@ def test_a_stopped_member_gets_a_snapshot(cluster, asker):
     check_equal("keys", json.loads(programs.kedgeutl("snapshot", "status", path, "-w", "json").out)["totalKey"], 1)
 
 
-def test_other_callers_are_refused(cluster, asker):
+def other_callers_are_refused(cluster, asker):
     for path, body in ((SNAPSHOT, None), (REPLACE, cluster.members[2].peer_url)):
         asker.refused(412, "cluster ID mismatch", path, body, {"X-Etcd-Cluster-Id": "1"})
         asker.refused(412, "restored from different data", path, body, {"X-Kedge-Fingerprint": "abc"})
@@ -106,7 +109,7 @@ def test_other_callers_are_refused(cluster, asker):
     asker.refused(412, "cluster ID mismatch", STATUS, headers={"X-Etcd-Cluster-Id": "1"})
 
 
-def test_bad_requests_are_refused(cluster, asker):
+def bad_requests_are_refused(cluster, asker):
     asker.refused(503, "but 1000000000 is needed", SNAPSHOT + "000000000")
     for query in ("", "?min-index=", "?min-index=-1", "?min-index=x", "?min-index=99999999999999999999"):
         asker.refused(400, "min-index", "/kedge/repair/snapshot" + query)
@@ -116,14 +119,14 @@ def test_bad_requests_are_refused(cluster, asker):
     asker.refused(405, "", REPLACE)
 
 
-def test_off_declines(cluster, _):
+def off_declines(cluster):
     asker = Asker(cluster.members[1], cluster.members[2])
     check_equal("serves", asker.status("Serves-Repairs"), "0")
     asker.refused(501, "--self-heal=off", SNAPSHOT)
     asker.refused(501, "--self-heal=off", REPLACE, cluster.members[2].peer_url)
 
 
-def test_an_unread_snapshot_blocks_nothing(cluster, asker):
+def an_unread_snapshot_blocks_nothing(cluster, asker):
     """The snapshot is larger than the sockets' buffers."""
     for number in range(8):
         put(cluster, f"large{number}", b"x" * 1400000)
@@ -137,7 +140,7 @@ def test_an_unread_snapshot_blocks_nothing(cluster, asker):
     asker.server.start()
 
 
-def test_a_removed_member_gets_no_snapshot(cluster, asker):
+def a_removed_member_gets_no_snapshot(cluster, asker):
     def is_removed():
         programs.kedgectl("member", "remove", asker.headers["X-Server-From"], endpoints=asker.server.endpoint)
         return asker.status("Sender-Removed") == "1"
@@ -146,11 +149,17 @@ def test_a_removed_member_gets_no_snapshot(cluster, asker):
     asker.refused(410, "removed", SNAPSHOT)
 
 
-def without_tls():
-    with Cluster(3, "--strict-reconfig-check=false") as cluster:
-        cluster.members[1].flags.append("--self-heal=off")
-        asker = Asker(cluster.start().members[0], cluster.members[2])
-        tally.in_turn(tally.scenarios(globals()), cluster, asker, state=cluster.last_words)
+def test_without_tls():
+    cluster = Cluster(3, "--strict-reconfig-check=false")
+    cluster.members[1].flags.append("--self-heal=off")
+    asker = Asker(cluster.start().members[0], cluster.members[2])
+    a_running_member_gets_no_snapshot(cluster, asker)
+    a_stopped_member_gets_a_snapshot(cluster, asker)
+    other_callers_are_refused(cluster, asker)
+    bad_requests_are_refused(cluster, asker)
+    off_declines(cluster)
+    an_unread_snapshot_blocks_nothing(cluster, asker)
+    a_removed_member_gets_no_snapshot(cluster, asker)
 
 
 def lose_database(cluster, member):
@@ -171,29 +180,29 @@ def check_rebuilt(cluster, member):
     cluster.same_hash()
 
 
-def beside_etcd():
-    if not programs.is_there(programs.ETCD):
-        raise tally.Skipped("etcd is not built")
-    with Cluster(3, "--snapshot-count=5") as cluster:
-        etcd, helper, member = cluster.members
-        etcd.program = programs.ETCD
-        helper.flags.append("--self-heal=off")
-        lose_database(cluster.start(), member)
-        with open(f"{member.data}/member/wal/{0:016x}-{0:016x}.wal", "r+b") as wal:  # or the member would replay it
-            os.pwrite(wal.fileno(), b"corrupt", 300)
-        member.begin()
-        check(member.process.wait(90) != 0, "the member did not fail")
-        check(all(reason in member.output() for reason in ("m1: it runs etcd", "m2: it runs with --self-heal=off")), member.output())
-        helper.stop()
-        member.begin()
-        wait_for("the reason for waiting", lambda: f"m2: dial tcp 127.0.0.1:{helper.peer_port}" in member.output(5))
-        helper.flags.remove("--self-heal=off")
-        helper.begin()
-        check_rebuilt(cluster, member)
+@pytest.mark.etcd
+def test_with_etcd():
+    cluster = Cluster(3, "--snapshot-count=5")
+    etcd, helper, member = cluster.members
+    etcd.program = programs.ETCD
+    helper.flags.append("--self-heal=off")
+    lose_database(cluster.start(), member)
+    with open(f"{member.data}/member/wal/{0:016x}-{0:016x}.wal", "r+b") as wal:  # or the member would replay it
+        os.pwrite(wal.fileno(), b"corrupt", 300)
+    member.begin()
+    member.process.may_exit(1)
+    check(member.process.wait(90) != 0, "the member did not fail")
+    check(all(reason in member.output() for reason in ("m1: it runs etcd", "m2: it runs with --self-heal=off")), member.output())
+    helper.stop()
+    member.begin()
+    wait_for("the reason for waiting", lambda: f"m2: dial tcp 127.0.0.1:{helper.peer_port}" in member.output(5))
+    helper.flags.remove("--self-heal=off")
+    helper.begin()
+    check_rebuilt(cluster, member)
 
 
-def mutual_tls(folder):
-    authority, stranger = certificates.Authority(folder), certificates.Authority(folder, "other-ca")
+def test_mutual_tls(directory):
+    authority, stranger = certificates.Authority(directory), certificates.Authority(directory, "other-ca")
     authority.sign("server")
 
     def context(pair=None):
@@ -212,11 +221,3 @@ def mutual_tls(folder):
                 check(asker.ask(SNAPSHOT)[0] == 400, f"{what}: the request was answered")
         cluster.members[1].begin()
         check_rebuilt(cluster, cluster.members[1])
-
-
-if __name__ == "__main__":
-    without_tls()
-    tally.scenario(beside_etcd)
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory:
-        tally.scenario(mutual_tls, directory)
-    tally.end()

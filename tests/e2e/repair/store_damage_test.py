@@ -9,7 +9,8 @@ import random
 import re
 import time
 
-from harness import tally
+import pytest
+
 from harness.clients.gateway import b64, post
 from harness.member import Member
 from harness.tally import expect
@@ -55,29 +56,6 @@ def overwrite(member, offset, content):
         f.write(content)
 
 
-def ended(member, seconds=10):
-    end = time.monotonic() + seconds
-    while member.process.poll() is None and time.monotonic() < end:
-        time.sleep(0.01)
-    return member.process.poll()
-
-
-def met_while_running(what, damage, path, body):
-    member = filled()
-    try:
-        damage(member)
-        try:
-            answer = post(member, path, body)
-            expect(what, False, f"answered {str(answer)[:200]}")
-        except (OSError, http.client.HTTPException):  # no answer, or one that breaks off
-            pass
-        status, said = ended(member), member.output()
-        expect(f"{what}: ends", status == 1, f"status {status}")
-        expect(f"{what}: says where", store_of(member) in said and "offset" in said, said[-500:])
-    finally:
-        member.close()
-
-
 def flip_row(member):
     for place in places_of(member, 100):
         overwrite(member, place + 20, b"#")
@@ -87,13 +65,28 @@ def cut_file(member):
     os.truncate(store_of(member), 8192)
 
 
-def while_running():
-    one = {"key": b64("row/00100")}
-    every = {"key": b64("row/"), "range_end": b64("row0")}
-    met_while_running("a damaged row, read by key", flip_row, "kv/range", one)
-    met_while_running("a damaged row in a list", flip_row, "kv/range", every)
-    met_while_running("a damaged row under a hash", flip_row, "maintenance/hashkv", {})
-    met_while_running("a cut file", cut_file, "kv/range", every)
+ONE = {"key": b64("row/00100")}
+EVERY = {"key": b64("row/"), "range_end": b64("row0")}
+
+
+@pytest.mark.parametrize("what, damage, path, body", [
+    ("a damaged row, read by key", flip_row, "kv/range", ONE),
+    ("a damaged row in a list", flip_row, "kv/range", EVERY),
+    ("a damaged row under a hash", flip_row, "maintenance/hashkv", {}),
+    ("a cut file", cut_file, "kv/range", EVERY),
+], ids=["key", "list", "hash", "cut"])
+def test_met_while_running(what, damage, path, body):
+    member = filled()
+    member.process.may_exit(1)
+    damage(member)
+    try:
+        answer = post(member, path, body)
+        expect(what, False, f"answered {str(answer)[:200]}")
+    except (OSError, http.client.HTTPException):  # no answer, or one that breaks off
+        pass
+    status, said = member.process.wait(60), member.output()
+    expect(f"{what}: ends", status == 1, f"status {status}")
+    expect(f"{what}: says where", store_of(member) in said and "offset" in said, said[-500:])
 
 
 CHECKED = "finished verifying the database"
@@ -116,6 +109,7 @@ def start_refused_or_sound(member, what):
     try:
         start(member)
     except RuntimeError as error:
+        member.process.may_exit(1)
         said = str(error)
         expect(f"{what}: says where", store_of(member) in said and "offset" in said, said[-500:])
         with open(store_of(member), "rb") as f:
@@ -128,44 +122,30 @@ def start_refused_or_sound(member, what):
     return 1
 
 
-def at_start(*flags):
+@pytest.mark.parametrize("flags", [[], [LARGE]], ids=["small", "large"])
+def test_at_start(flags):
     member = filled()
     member.flags += flags
     index = os.path.join(member.data, "member", "snap", "db.tmp.index")
     chance, counts = random.Random(9), [0, 0]
-    try:
-        member.stop()
-        with open(index, "rb") as f:
-            left = f.read()
-        with open(store_of(member), "rb") as f:
-            sound = f.read()
-        # Meta pages, heads of pages, anywhere.
-        places = [chance.randrange(2) * 4096 + chance.randrange(152) for _ in range(10)]
-        places += [chance.randrange(2, len(sound) // 4096) * 4096 + chance.randrange(32) for _ in range(10)]
-        places += [chance.randrange(len(sound)) for _ in range(15)]
-        for place in places:
-            with open(store_of(member), "wb") as f:
-                f.write(sound)
-            with open(index, "wb") as f:
-                f.write(left)
-            overwrite(member, place, bytes([sound[place] ^ 1 << chance.randrange(8)]))
-            counts[start_refused_or_sound(member, f"a flip at {place}")] += 1
-        for length in (0, 100, 4096, 8192, len(sound) // 2):
-            with open(store_of(member), "wb") as f:
-                f.write(sound[:length])
-            counts[start_refused_or_sound(member, f"a cut at {length}")] += 1
-    finally:
-        member.close()
-    print(f"damage at start: {counts[0]} refused, {counts[1]} without effect")
+    member.stop()
+    with open(index, "rb") as f:
+        left = f.read()
+    with open(store_of(member), "rb") as f:
+        sound = f.read()
+    # Meta pages, heads of pages, anywhere.
+    places = [chance.randrange(2) * 4096 + chance.randrange(152) for _ in range(10)]
+    places += [chance.randrange(2, len(sound) // 4096) * 4096 + chance.randrange(32) for _ in range(10)]
+    places += [chance.randrange(len(sound)) for _ in range(15)]
+    for place in places:
+        with open(store_of(member), "wb") as f:
+            f.write(sound)
+        with open(index, "wb") as f:
+            f.write(left)
+        overwrite(member, place, bytes([sound[place] ^ 1 << chance.randrange(8)]))
+        counts[start_refused_or_sound(member, f"a flip at {place}")] += 1
+    for length in (0, 100, 4096, 8192, len(sound) // 2):
+        with open(store_of(member), "wb") as f:
+            f.write(sound[:length])
+        counts[start_refused_or_sound(member, f"a cut at {length}")] += 1
     expect("most damage is refused", counts[0] > 15, str(counts))
-
-
-def main():
-    while_running()
-    at_start()
-    at_start(LARGE)
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()
