@@ -37,6 +37,21 @@ def cluster(request):
         yield cluster.start()
 
 
+@pytest.fixture
+def m1(cluster):
+    return cluster.members[0]
+
+
+@pytest.fixture
+def m2(cluster):
+    return cluster.members[1]
+
+
+@pytest.fixture
+def m3(cluster):
+    return cluster.members[2]
+
+
 @pytest.fixture(params=[pytest.param(KEDGE, id="kedge"), pytest.param(ETCD, id="etcd", marks=pytest.mark.etcd)])
 def program(request):
     """Runs the test once with each server."""

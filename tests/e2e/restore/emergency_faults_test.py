@@ -1,83 +1,70 @@
 """kedgeutl restore and recover with a second fault, or with an operator's mistake."""
-# Only in make prove: each scenario starts a cluster, and most wait for promotions.
 
 import os
+import random
 import re
 import shutil
-import sys
 import time
 from pathlib import Path
 
-from e2e.restore.emergency_test import done, refused
+import pytest
 
-from harness import tally, versitygw
+from harness import versitygw
 from harness.fakes import buckets
-from harness.init_cluster import InitCluster
+from harness.init_cluster import InitCluster, done, refused
 from harness.ports import free_port
-from harness.programs import environment, skip_without_failpoints
+from harness.programs import environment
+from harness.subjects.restore import backed_up
 from harness.tally import check, check_equal, wait_for
 
+pytestmark = pytest.mark.slow("each scenario starts a cluster, and most wait for promotions")
 
-def with_cluster(**options):
-    def decorate(test):
-        def wrapped():
-            with InitCluster(**options) as cluster:
-                try:
-                    cluster.start()
-                    cluster.put("a")
-                    cluster.back_up()
-                    test(cluster, *cluster.hosts)
-                except AssertionError as error:
-                    raise AssertionError(f"{error}\n{cluster.last_words()}") from error
 
-        wrapped.__name__ = test.__name__
-        return wrapped
-
-    return decorate
+@pytest.fixture
+def cluster():
+    return backed_up(InitCluster())
 
 
 def supervise(cluster, keys):
     """Restarts members that fail, as systemd does, until all are voters of one cluster."""
 
     def is_whole():
-        for host in cluster.hosts:
+        for host in cluster.members:
             if not host.running():
+                host.process.may_exit(1)
                 host.begin()
-        lists = {cluster.ctl("member", "list", at=host).out for host in cluster.hosts}
-        return len(lists) == 1 and [line.endswith("false") for line in lists.pop().splitlines()] == [True] * len(cluster.hosts)
+        lists = {cluster.ctl("member", "list", at=host).out for host in cluster.members}
+        return len(lists) == 1 and [line.endswith("false") for line in lists.pop().splitlines()] == [True] * len(cluster.members)
 
     wait_for("one cluster of voters", is_whole, pause=0.5)
-    for host in cluster.hosts:
+    for host in cluster.members:
         check_equal(f"the keys of {host.name}", cluster.keys(host), keys)
 
 
-@with_cluster()
-def test_a_restore_on_every_host_ends_in_one_cluster(cluster, *hosts):
+def test_a_restore_on_every_host_ends_in_one_cluster(cluster):
     cluster.kill()
-    for host in hosts:
+    for host in cluster.members:
         done(host, "restore", f"--identity={cluster.key}")
     supervise(cluster, ["a"])
 
 
-@with_cluster()
-def test_every_disk_is_lost(cluster, m1, *_):
+def test_every_disk_is_lost(cluster, m1):
     cluster.said("user", "add", "root", "--no-password")
     cluster.said("user", "grant-role", "root", "root")
     check_equal("auth enable", cluster.ctl("auth", "enable").status, 0)
     cluster.wait_archived(cluster.put("b"))
     cluster.kill()
-    for host in cluster.hosts:
+    for host in cluster.members:
         shutil.rmtree(host.data)
     refused(m1, "run `kedgeutl restore --require-majority`", "recover")
     done(m1, "restore", f"--identity={cluster.key}")
     supervise(cluster, ["a", "b"])
 
 
-@with_cluster()
 def test_the_others_start_first_and_the_restored_database_was_corrupt(cluster, m1, m2, m3):
     cluster.kill()
     with open(f"{m1.data}/member/snap/db", "r+b") as file:
-        file.write(os.urandom(8192))
+        file.write(random.randbytes(8192))
     done(m1, "restore", f"--identity={cluster.key}")
     cluster.start(m2, m3)
     cluster.put("old")
@@ -92,8 +79,9 @@ def test_the_others_start_first_and_the_restored_database_was_corrupt(cluster, m
     supervise(cluster, ["a"])
 
 
-@with_cluster(settings="wal-dir: DATA.wal\n")
-def test_a_second_restore_with_a_dedicated_wal_directory(cluster, m1, m2, _):
+def test_a_second_restore_with_a_dedicated_wal_directory():
+    cluster = backed_up(InitCluster(settings="wal-dir: DATA.wal\n"))
+    m1, m2, _ = cluster.members
     revision = cluster.put("b")
     cluster.wait_archived(revision)
     lineage = re.search(r"lineage (\w+)", done(m1, "restore", "--dry-run", f"--identity={cluster.key}"))[1]
@@ -110,8 +98,7 @@ def test_a_second_restore_with_a_dedicated_wal_directory(cluster, m1, m2, _):
     check(cluster.put("d") > seen, "a revision was used twice")
 
 
-@with_cluster()
-def test_recover_does_not_call_backups_of_two_lineages_unreadable(cluster, m1, _m2, m3):
+def test_recover_does_not_call_backups_of_two_lineages_unreadable(cluster, m1, m3):
     revision = cluster.put("b")
     cluster.wait_archived(revision)
     cluster.kill()
@@ -123,7 +110,6 @@ def test_recover_does_not_call_backups_of_two_lineages_unreadable(cluster, m1, _
     refused(m3, "`kedgeutl restore --require-majority --lineage`", "recover", "--dry-run")
 
 
-@with_cluster()
 def test_the_later_of_two_recoveries_wins(cluster, m1, m2, m3):
     cluster.kill()
     os.rename(cluster.backups, f"{cluster.backups}.unmounted")
@@ -148,7 +134,6 @@ def test_the_later_of_two_recoveries_wins(cluster, m1, m2, m3):
     supervise(cluster, ["a", "b"])
 
 
-@with_cluster()
 def test_a_member_that_was_joining_an_abandoned_recovery_joins_the_later_one(cluster, m1, m2, m3):
     cluster.kill()
     os.rename(cluster.backups, f"{cluster.backups}.unmounted")
@@ -167,16 +152,14 @@ def test_a_member_that_was_joining_an_abandoned_recovery_joins_the_later_one(clu
     check_equal("the keys of m3", cluster.keys(m3), ["a"])
 
 
-@with_cluster()
-def test_a_removed_member_restores_nothing(cluster, m1, _, m3):
+def test_a_removed_member_restores_nothing(cluster, m1, m3):
     wait_for("the removal", lambda: cluster.ctl("member", "remove", "m3", at=m1).status == 0, pause=0.5)
-    m3.process.wait(60)
+    check_equal("the exit status of the removed member", m3.process.wait(60), 0)
     refused(m3, "has removed this member", "restore", f"--identity={cluster.key}")
     refused(m3, "has removed this member", "recover")
 
 
-@with_cluster()
-def test_a_restore_reports_writes_that_are_only_in_the_wal(cluster, m1, *_):
+def test_a_restore_reports_writes_that_are_only_in_the_wal(cluster, m1):
     cluster.put("b")
     cluster.keys(m1)
     cluster.kill()
@@ -187,8 +170,9 @@ def test_a_restore_reports_writes_that_are_only_in_the_wal(cluster, m1, *_):
     check("corrupt" not in refused(m1, "--identity", "restore").errors, "a missing key is blamed on the backup")
 
 
-@with_cluster(size=5)
-def test_recover_names_the_better_choice(cluster, m1, m2, *others):
+def test_recover_names_the_better_choice():
+    cluster = backed_up(InitCluster(size=5))
+    m1, m2, *others = cluster.members
     m1.kill()
     cluster.wait_archived(cluster.put("b"))
     check_equal("the keys", cluster.keys(m2), ["a", "b"])
@@ -206,7 +190,6 @@ def test_recover_names_the_better_choice(cluster, m1, m2, *others):
     supervise(cluster, ["a", "b"])
 
 
-@with_cluster()
 def test_a_late_survivor_does_not_recover_again(cluster, m1, m2, m3):
     cluster.kill()
     m2.begin()
@@ -220,9 +203,8 @@ def test_a_late_survivor_does_not_recover_again(cluster, m1, m2, m3):
     refused(m3, "restored or recovered without this member", "recover")
 
 
-@with_cluster()
-def test_an_interrupted_recovery_loses_nothing(cluster, m1, *_):
-    skip_without_failpoints()
+@pytest.mark.failpoints
+def test_an_interrupted_recovery_loses_nothing(cluster, m1):
     cluster.put("b")
     check_equal("the keys", cluster.keys(m1), ["a", "b"])
     cluster.kill()
@@ -236,32 +218,20 @@ def test_an_interrupted_recovery_loses_nothing(cluster, m1, *_):
     supervise(cluster, ["a", "b"])
 
 
-def test_the_credentials_of_a_bucket_come_from_the_environment_file():
+def test_the_credentials_of_a_bucket_come_from_the_environment_file(directory, stack):
     if not versitygw.is_built():
-        raise tally.Skipped("the S3 server is not built")
-    with InitCluster(size=1, backups="s3://bucket/prod") as cluster:
-        (m1,) = cluster.hosts
-        os.mkdir(f"{cluster.top}/s3")
-        server = versitygw.Gateway(f"{cluster.top}/s3")
-        try:
-            server.make("bucket")
-            m1.environment = buckets.keys() | {"AWS_ENDPOINT_URL": server.endpoint}
-            with open(m1.config.with_name("kedge.env"), "a") as file:
-                file.writelines(f'{name}="{value}"\r\n' for name, value in m1.environment.items())
-            cluster.start()
-            cluster.put("a")
-            cluster.back_up()
-            cluster.kill()
-            # The endpoint is given twice, so that no request leaves the machine if the file is not read.
-            without_keys = {name: value for name, value in environment().items() if not name.startswith("AWS_")}
-            done(m1, "restore", f"--identity={cluster.key}", env=without_keys | {"AWS_ENDPOINT_URL": server.endpoint})
-            cluster.start()
-            check_equal("the keys", cluster.keys(m1), ["a"])
-        finally:
-            server.close()
-
-
-for scenario in tally.scenarios(globals()):
-    if sys.argv[1:] in ([], [scenario.__name__]):
-        tally.scenario(scenario)
-tally.end()
+        pytest.skip("the S3 server is not built")
+    cluster = InitCluster(size=1, backups="s3://bucket/prod")
+    (m1,) = cluster.members
+    server = versitygw.Gateway(directory)
+    stack.callback(server.close)
+    server.make("bucket")
+    m1.environment = buckets.keys() | {"AWS_ENDPOINT_URL": server.endpoint}
+    with open(m1.config.with_name("kedge.env"), "a") as file:
+        file.writelines(f'{name}="{value}"\r\n' for name, value in m1.environment.items())
+    backed_up(cluster).kill()
+    # The endpoint is given twice, so that no request leaves the machine if the file is not read.
+    without_keys = {name: value for name, value in environment().items() if not name.startswith("AWS_")}
+    done(m1, "restore", f"--identity={cluster.key}", env=without_keys | {"AWS_ENDPOINT_URL": server.endpoint})
+    cluster.start()
+    check_equal("the keys", cluster.keys(m1), ["a"])

@@ -1,33 +1,26 @@
 """An operator works from outdated files, or on the wrong member. No such mistake may cost the data of a cluster."""
-# Only in make prove: each scenario starts a cluster.
 
 import re
 import shlex
 import shutil
 import signal
 import socket
-import sys
 from pathlib import Path
 
-from e2e.restore.emergency_test import done, refused
+import pytest
 
-from harness import tally
-from harness.init_cluster import InitCluster
+from harness.init_cluster import InitCluster, done, refused
 from harness.ports import free_port
 from harness.programs import KEDGEUTL, run
+from harness.subjects.restore import backed_up, list_only_itself, pending, send, wait_logged
 from harness.tally import check, check_equal, wait_for
 
+pytestmark = pytest.mark.slow("each scenario starts a cluster")
 
-def on_a_cluster(test):
-    with InitCluster() as cluster:
 
-        def prepared():
-            cluster.start()
-            cluster.put("a")
-            cluster.back_up()
-            test(cluster, *cluster.hosts)
-
-        tally.scenario(prepared, name=test.__name__, state=cluster.last_words)
+@pytest.fixture
+def cluster():
+    return backed_up(InitCluster())
 
 
 def lose_disk(host):
@@ -35,17 +28,9 @@ def lose_disk(host):
     shutil.rmtree(host.data)
 
 
-def pending(host):
-    return host.config.with_name("bootstrap") / "pending"
-
-
-def wait_logged(host, text):
-    wait_for(f"{text!r} in the log of {host.name}", lambda: text in host.output(200), pause=0.1)
-
-
-def test_a_restore_finds_the_members_that_initial_cluster_lacks(cluster, m1, m2, _):
+def test_a_restore_finds_the_members_that_initial_cluster_lacks(cluster, m1, m2):
     lose_disk(m1)
-    m1.config.write_text(re.sub(r'(?m)^(initial-cluster: "m1=[^,]*),.*', r'\1"', m1.config.read_text()))
+    list_only_itself(m1)
     refused(m1, "has a quorum without this member", "restore", f"--identity={cluster.key}")
     m1.begin()
     wait_logged(m1, "no other member is known")
@@ -56,7 +41,7 @@ def test_a_restore_finds_the_members_that_initial_cluster_lacks(cluster, m1, m2,
     done(m1, "restore", f"--identity={cluster.key}")
 
 
-def test_a_refused_certificate_is_not_a_member_that_is_down(cluster, m1, _, m3):
+def test_a_refused_certificate_is_not_a_member_that_is_down(cluster, m1, m3):
     m1.stop()
     check_equal("init", run(KEDGEUTL, "init", "other", "m1=127.0.0.1", cwd=cluster.top).status, 0)
     for name in ("member.crt", "member.key"):
@@ -76,8 +61,7 @@ def test_a_refused_certificate_is_not_a_member_that_is_down(cluster, m1, _, m3):
 
 def test_a_restore_warns_of_members_that_are_only_paused(cluster, m1, m2, m3):
     m1.kill()
-    for host in (m2, m3):
-        host.process.send_signal(signal.SIGSTOP)
+    send(signal.SIGSTOP, m2, m3)
     said = done(m1, "restore", f"--identity={cluster.key}")
     check(re.search("connections to m[23], m[23] timed out", said), said)
     m3.kill()
@@ -86,7 +70,7 @@ def test_a_restore_warns_of_members_that_are_only_paused(cluster, m1, m2, m3):
     m2.kill()
 
 
-def test_a_bucket_that_hangs_does_not_prevent_a_recovery(cluster, m1, *_):
+def test_a_bucket_that_hangs_does_not_prevent_a_recovery(cluster, m1):
     cluster.kill()
     with socket.create_server(("127.0.0.1", 0)) as silent:
         bucket = f"s3://bucket/prod?endpoint=http://127.0.0.1:{silent.getsockname()[1]}"
@@ -100,7 +84,8 @@ def test_a_bucket_that_hangs_does_not_prevent_a_recovery(cluster, m1, *_):
     check_equal("the keys", cluster.keys(m1), ["a"])
 
 
-def test_a_member_that_has_met_its_cluster_never_bootstraps(cluster, m1, *others):
+def test_a_member_that_has_met_its_cluster_never_bootstraps(cluster):
+    m1, *others = cluster.members
     for host in others:
         lose_disk(host)
     for host in others:
@@ -118,7 +103,8 @@ def test_a_member_that_has_met_its_cluster_never_bootstraps(cluster, m1, *others
     check_equal("the keys", cluster.keys(m1), ["a"])
 
 
-def test_the_only_copy_is_not_given_up_for_an_empty_cluster(cluster, m1, *others):
+def test_the_only_copy_is_not_given_up_for_an_empty_cluster(cluster):
+    m1, *others = cluster.members
     m1.stop()
     for host in others:
         lose_disk(host)
@@ -133,7 +119,7 @@ def test_the_only_copy_is_not_given_up_for_an_empty_cluster(cluster, m1, *others
     check_equal("the keys", cluster.keys(m1), ["a"])
 
 
-def test_the_undo_on_a_member_that_was_behind_keeps_the_later_writes(cluster, m1, *_):
+def test_the_undo_on_a_member_that_was_behind_keeps_the_later_writes(cluster, m1):
     early = cluster.put("b", at=m1)
     m1.stop()
     cluster.wait_archived(cluster.put("c"))
@@ -143,7 +129,7 @@ def test_the_undo_on_a_member_that_was_behind_keeps_the_later_writes(cluster, m1
     command = shlex.split(out.split("instead: kedgeutl ")[1].splitlines()[0].replace("KEY_FILE", cluster.key))
     result = run(KEDGEUTL, *command)
     check_equal(f"the undo: {result}", result.status, 0)
-    cluster.start(m1, cluster.hosts[1])
+    cluster.start(m1, cluster.members[1])
     check_equal("the keys", cluster.keys(m1), ["a", "b", "c"])
 
 
@@ -158,7 +144,7 @@ def test_a_restore_during_a_replacement_keeps_the_member(cluster, m1, m2, m3):
     cluster.wait_joined(m1, m3)
 
 
-def test_a_restore_names_the_learner_that_it_leaves_out(cluster, m1, *_):
+def test_a_restore_names_the_learner_that_it_leaves_out(cluster, m1):
     url = f"https://127.0.0.1:{free_port()}"
     cluster.said("member", "add", "m4", "--learner", f"--peer-urls={url}", at=m1)
     m1.stop()
@@ -167,11 +153,11 @@ def test_a_restore_names_the_learner_that_it_leaves_out(cluster, m1, *_):
     check(f"had not finished joining: {url}." in out, out)
 
 
-def test_a_certificate_replaces_a_member_through_a_follower(cluster, *_):
+def test_a_certificate_replaces_a_member_through_a_follower(cluster):
     cluster.said("user", "add", "root", "--no-password")
     cluster.said("user", "grant-role", "root", "root")
     check_equal("auth enable", cluster.ctl("auth", "enable").status, 0)
-    states = {host: cluster.said("endpoint", "status", at=host)[0]["Status"] for host in cluster.hosts}
+    states = {host: cluster.said("endpoint", "status", at=host)[0]["Status"] for host in cluster.members}
     follower, lost = [host for host, state in states.items() if state["leader"] != state["header"]["member_id"]][:2]
     lose_disk(lost)
     replace = "member", "replace", lost.name, "--timeout=45s"
@@ -181,10 +167,4 @@ def test_a_certificate_replaces_a_member_through_a_follower(cluster, *_):
     lost.begin()
     result = cluster.ctl(*replace, f"--peer-urls=https://127.0.0.1:{lost.peer_port}", at=follower)
     check_equal(f"the promotion: {result}", result.status, 0)
-    check(not cluster.members(follower)[lost.name].get("isLearner"), "it is still a learner")
-
-
-for scenario in tally.scenarios(globals()):
-    if sys.argv[1:] in ([], [scenario.__name__]):
-        on_a_cluster(scenario)
-tally.end()
+    check(not cluster.member_list(follower)[lost.name].get("isLearner"), "it is still a learner")

@@ -4,20 +4,31 @@ import os
 import shutil
 from pathlib import Path
 
-from e2e.restore.emergency_test import done, refused
+import pytest
 
-from harness import tally
-from harness.init_cluster import InitCluster
+from harness.init_cluster import InitCluster, done, refused
 from harness.ports import free_port
 from harness.programs import KEDGEUTL, begin, environment
+from harness.subjects.restore import backed_up
 from harness.tally import check, check_equal
 
 USER = 65534
 
 
+@pytest.fixture
+def cluster():
+    return backed_up(InitCluster(size=1, settings="wal-dir: DATA.wal\n"))
+
+
+@pytest.fixture
+def host(m1):
+    m1.wal = Path(f"{m1.data}.wal")
+    m1.as_source = m1.data, f"--source-wal-dir={m1.wal}"
+    m1.stop()
+    return m1
+
+
 def give_to_user(*directories):
-    if os.geteuid() != 0:
-        raise tally.Skipped("only root can be somebody else")
     for directory in directories:
         for path in (Path(directory), *Path(directory).rglob("*")):
             os.lchown(path, USER, USER)
@@ -26,12 +37,9 @@ def give_to_user(*directories):
 def test_the_environment_file_cannot_load_a_library(cluster, host):
     with open(host.config.with_name("kedge.env"), "a") as file:
         file.write(f"LD_PRELOAD={cluster.top}/planted.so\nKEDGE_BACKUP_KEEP=planted\n")
-    try:
-        refused(host, "--backup-keep", "restore", "--dry-run", *host.as_source)
-        result = host.tool("restore", "--dry-run", *host.as_source, env=environment(KEDGE_BACKUP_KEEP="3"))
-        check(result.status == 0 and "planted.so" not in result.errors, result)
-    finally:
-        host.config.with_name("kedge.env").unlink()
+    refused(host, "--backup-keep", "restore", "--dry-run", *host.as_source)
+    result = host.tool("restore", "--dry-run", *host.as_source, env=environment(KEDGE_BACKUP_KEEP="3"))
+    check(result.status == 0 and "planted.so" not in result.errors, result)
 
 
 def test_a_closed_pipe_leaves_no_copy_of_the_data(cluster, host):
@@ -42,13 +50,11 @@ def test_a_closed_pipe_leaves_no_copy_of_the_data(cluster, host):
         os.close(reader)
         tool = begin(KEDGEUTL, *command, *host.as_source, stdout=writer, stderr=writer, env=environment(TMPDIR=str(temporary)))
         os.close(writer)
-        try:
-            tool.wait(60)
-        finally:
-            tool.kill()
+        tool.wait(60)
         check_equal(f"the temporary files of {command[0]}", list(temporary.rglob("*")), [])
 
 
+@pytest.mark.root
 def test_a_link_to_another_users_files_is_refused(cluster, host):
     other = Path(cluster.top, "other")
     other.mkdir()
@@ -58,16 +64,15 @@ def test_a_link_to_another_users_files_is_refused(cluster, host):
         kept = link.rename(f"{link}.kept") if link.exists() else None
         link.symlink_to(other)
         os.lchown(link, USER, USER)
-        try:
-            refused(host, f"{link} is a symbolic link", "restore", f"--identity={cluster.key}")
-            check_equal(f"the target of {link}", os.listdir(other), ["file"])
-        finally:
-            link.unlink()
-            if kept:
-                kept.rename(link)
+        refused(host, f"{link} is a symbolic link", "restore", f"--identity={cluster.key}")
+        check_equal(f"the target of {link}", os.listdir(other), ["file"])
+        link.unlink()
+        if kept:
+            kept.rename(link)
 
 
-def test_other_files_in_the_wal_directory_stay_as_they_are(_, host):
+@pytest.mark.root
+def test_other_files_in_the_wal_directory_stay_as_they_are(host):
     give_to_user(host.data, host.wal)
     os.chown(host.wal, 0, USER)
     (host.wal / "other").mkdir()
@@ -81,6 +86,7 @@ def test_other_files_in_the_wal_directory_stay_as_they_are(_, host):
     check_equal("the owner of the new WAL", {path.stat().st_uid for path in host.wal.glob("*.wal")}, {USER})
 
 
+@pytest.mark.root
 def test_a_new_wal_disk_is_given_to_the_member(cluster, host):
     give_to_user(host.data)
     shutil.rmtree(host.wal)
@@ -89,21 +95,3 @@ def test_a_new_wal_disk_is_given_to_the_member(cluster, host):
     check_equal("the owner", host.wal.stat().st_uid, USER)
     cluster.start()
     check_equal("the keys", cluster.keys(host), ["a"])
-
-
-def main():
-    with InitCluster(size=1, settings="wal-dir: DATA.wal\n") as cluster:
-        (host,) = cluster.hosts
-        host.wal = Path(f"{host.data}.wal")
-        host.as_source = host.data, f"--source-wal-dir={host.wal}"
-        cluster.start()
-        cluster.put("a")
-        cluster.back_up()
-        host.stop()
-        for test in tally.scenarios(globals()):
-            tally.scenario(test, cluster, host, state=cluster.last_words)
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()

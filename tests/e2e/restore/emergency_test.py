@@ -3,28 +3,17 @@
 import shlex
 from pathlib import Path
 
-from harness import tally
-from harness.init_cluster import InitCluster
+import pytest
+
+from harness.init_cluster import InitCluster, done, refused
 from harness.programs import KEDGEUTL, run
 from harness.tally import check, check_equal
 
-
-def refused(host, cause, *arguments):
-    before = host.files()
-    result = host.tool(*arguments)
-    check(result.status == 1 and cause in result.errors, f"{arguments}: expected {cause!r}, got {result}")
-    check(host.running() or host.files() == before, f"{arguments} changed the data directory")
-    return result
+pytestmark = pytest.mark.exposed
 
 
-def done(host, *arguments, **how):
-    result = host.tool(*arguments, **how)
-    check_equal(f"{arguments}: {result}", result.status, 0)
-    return result.out
-
-
-def test_a_working_cluster_is_left_alone(cluster):
-    m1 = cluster.hosts[0]
+def a_working_cluster_is_left_alone(cluster):
+    m1 = cluster.members[0]
     cluster.start()
     cluster.back_up()
     cluster.good = cluster.put("good")
@@ -39,8 +28,8 @@ def test_a_working_cluster_is_left_alone(cluster):
     refused(m1, "has a quorum without this member (m", "recover", "--force")
 
 
-def test_one_member_restores_and_the_others_join(cluster):
-    m1, m2, m3 = cluster.hosts
+def one_member_restores_and_the_others_join(cluster):
+    m1, m2, m3 = cluster.members
     old = cluster.said("member", "list")
     cluster.kill()
     refused(m1, "--identity", "restore")
@@ -60,13 +49,13 @@ def test_one_member_restores_and_the_others_join(cluster):
     new = cluster.said("member", "list")
     check_equal("the cluster ID", new["header"]["cluster_id"], old["header"]["cluster_id"])
     check(not {m["ID"] for m in new["members"]} & {m["ID"] for m in old["members"]}, f"an ID was used again: {new}")
-    for host in cluster.hosts:
+    for host in cluster.members:
         check_equal(f"the keys of {host.name}", cluster.keys(host), ["good", "new"])
         check(list(Path(host.data, "damaged").rglob("db")), f"{host.name} has not kept its old database")
 
 
-def test_a_survivor_recovers_with_all_its_writes(cluster):
-    m1, m2, m3 = cluster.hosts
+def a_survivor_recovers_with_all_its_writes(cluster):
+    m1, m2, m3 = cluster.members
     cluster.back_up()
     cluster.backed_up = revision = cluster.put("last")
     check_equal("the keys", cluster.keys(m3), ["good", "last", "new"])
@@ -80,17 +69,19 @@ def test_a_survivor_recovers_with_all_its_writes(cluster):
     check(cluster.put("after") > revision + 1000, "the revision was not bumped")
 
 
-def test_the_printed_command_undoes_a_restore(cluster):
-    m1 = cluster.hosts[0]
+def the_printed_command_undoes_a_restore(cluster):
+    m1 = cluster.members[0]
     cluster.kill()
     result = run(KEDGEUTL, *cluster.undo)
     check_equal(f"the undo: {result}", result.status, 0)
-    cluster.start(m1, cluster.hosts[1])
+    cluster.start(m1, cluster.members[1])
     check_equal("the keys", cluster.keys(m1), ["bad", "good"])
     check(cluster.put("again") > cluster.backed_up, "a revision of the backups was used twice")
 
 
-if __name__ == "__main__":
-    with InitCluster() as one:
-        tally.in_turn(tally.scenarios(globals()), one, state=one.last_words)
-    tally.end()
+def test_restore_recover_and_undo():
+    cluster = InitCluster()
+    a_working_cluster_is_left_alone(cluster)
+    one_member_restores_and_the_others_join(cluster)
+    a_survivor_recovers_with_all_its_writes(cluster)
+    the_printed_command_undoes_a_restore(cluster)

@@ -9,12 +9,14 @@ import re
 import shutil
 import signal
 import subprocess
-import tempfile
 
-from harness import programs, tally
-from harness.member import Member
+import pytest
+
+from harness import programs
+from harness.clients.gateway import put
 from harness.ports import free_port
 from harness.programs import kedgeutl
+from harness.subjects.undeleting import compact, delete
 from harness.tally import equal, expect, wait
 
 
@@ -29,20 +31,36 @@ def random_history(member, count):
     for i in range(count):
         key = f"/registry/secrets/{order.choice('ab')}/{order.randrange(6)}"
         if order.random() < 0.3:
-            ctl(member, "del", key)
+            delete(member, key)
         else:
-            ctl(member, "put", key, f"value {i}", *([f"--lease={lease}"] if order.random() < 0.2 else []))
+            put(member, key, f"value {i}", int(lease, 16) if order.random() < 0.2 else 0)
     ctl(member, "lease", "revoke", lease)
     return int(json.loads(ctl(member, "get", "x", "-w", "json").out)["header"]["revision"])
 
 
-def hash_of(out):
-    return [re.search(r"\b(\d+)\b", part)[1] for part in out.rsplit(",", 2)[-2:]]
+@pytest.fixture
+def compacted(member):
+    revision = random_history(member, 40)
+    compact(member, revision)
+    return revision
 
 
-def test_each_revision(member, backup, folder, first, last):
+@pytest.fixture
+def last(member, compacted):
+    return random_history(member, 40)
+
+
+@pytest.fixture
+def backup(member, folder, last):
+    backup = os.path.join(folder, "backup.db")
+    equal("a backup", ctl(member, "snapshot", "save", backup).status, 0)
+    return backup
+
+
+@pytest.mark.quick
+def test_each_revision(member, backup, folder, compacted, last):
     """The history of a cut is the live member's up to there."""
-    for revision in range(first + 1, last + 1, 7):  # of the compacted one a member remembers another hash
+    for revision in range(compacted + 1, last + 1, 7):  # of the compacted one a member remembers another hash
         data = os.path.join(folder, f"at{revision}")
         made = kedgeutl("snapshot", "restore", backup, f"--revision={revision}", f"--data-dir={data}")
         cut = kedgeutl("hashkv", f"{data}/member/snap/db", "-w", "json")
@@ -56,7 +74,7 @@ def opened(backup, port, temporary, *args, **variables):
                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=programs.environment(TMPDIR=temporary, **variables))
 
 
-def test_web_pages_are_refused(here):
+def web_pages_are_refused(here):
     def ask(header="Accept: */*"):
         return programs.run("curl", "-si", "-H", header, f"http://{here}/v3/kv/range", "-d", '{"key":"bWluZQ=="}').out
 
@@ -69,6 +87,7 @@ def test_web_pages_are_refused(here):
     expect("nor a websocket", " 403 " in socket.out, socket)
 
 
+@pytest.mark.quick
 def test_open(member, backup, folder):
     keys = ctl(member, "get", "--prefix", "/registry/", "--keys-only").out
     before = int(json.loads(ctl(member, "get", "x", "-w", "json").out)["header"]["revision"])
@@ -83,7 +102,7 @@ def test_open(member, backup, folder):
     here = f"127.0.0.1:{port}"
     equal("all keys are there again", ctl(here, "get", "--prefix", "/registry/", "--keys-only").out, keys)
     equal("and it may be written to", ctl(here, "put", "mine", "1").status, 0)
-    test_web_pages_are_refused(here)
+    web_pages_are_refused(here)
     expect("a member's variables do not reach its server", not os.path.exists(os.path.join(folder, "real-backups")))
     equal("one folder is in use", len(glob.glob(f"{temporary}/kedge-open.*")), 1)
 
@@ -100,6 +119,7 @@ def test_open(member, backup, folder):
     for process in (view, third):
         process.send_signal(signal.SIGINT)
         equal("Ctrl-C ends it well", process.wait(30), 0)
+        programs.ended(process)  # searches its output for bugs
     equal("and nothing is left", os.listdir(temporary), [])
 
 
@@ -132,6 +152,7 @@ while True:
         equal("it was ended while its folder was there", log.read(), "True")
 
 
+@pytest.mark.quick
 def test_diff(member, backup, last):
     """Between two revisions of a backup, and from a backup to a live server."""
     def diff(*args):
@@ -188,25 +209,3 @@ def test_refusals(backup, folder, compacted, last):
     for address in ("0.0.0.0:12379", "10.0.0.1:1", "localhost", "127.0.0.1:99999"):
         result = kedgeutl("open", backup, f"--listen={address}")
         expect(f"{address} is refused", result.status != 0 and "loopback" in result.errors, result.errors)
-
-
-def test(member, folder):
-    random_history(member, 40)
-    compacted = int(json.loads(ctl(member, "get", "x", "-w", "json").out)["header"]["revision"])
-    ctl(member, "compact", str(compacted), "--physical")
-    last, backup = random_history(member, 40), os.path.join(folder, "backup.db")
-    equal("a backup", ctl(member, "snapshot", "save", backup).status, 0)
-    test_each_revision(member, backup, folder, compacted, last)
-    test_refusals(backup, folder, compacted, last)
-    test_silent_server(backup, folder)
-    test_diff(member, backup, last)
-    test_open(member, backup, folder)
-
-
-server = Member().start()
-with tempfile.TemporaryDirectory() as scratch:
-    try:
-        test(server, scratch)
-    finally:
-        server.stop()
-tally.end()

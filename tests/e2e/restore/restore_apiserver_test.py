@@ -1,13 +1,14 @@
-# Only in make prove: it needs kube-apiserver.
 """A kube-apiserver that keeps running serves the restored objects after `kedgeutl restore --require-majority`, also from its cache."""
 
-import contextlib
 import os
 
-from harness import control_plane, programs, tally
+import pytest
+
+from harness import control_plane, programs
 from harness.clients import findings
-from harness.cluster import Cluster
 from harness.tally import check, check_equal, wait_for
+
+pytestmark = pytest.mark.own_suite("it needs kube-apiserver")
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 
@@ -28,8 +29,11 @@ def wait_for_objects(plane, wanted):
     wait_for(f"{wanted} in the watch cache", lambda: served("?resourceVersion=0") == wanted, 180, pause=0.5)
 
 
-def test_the_restored_objects_are_served(cluster, plane):
-    first, *others = cluster.start().members
+def test_the_restored_objects_are_served(cluster):
+    if not control_plane.is_built():
+        pytest.skip("no kube-apiserver: tests/interop/build.sh kubernetes")
+    plane = control_plane.ControlPlane(cluster)
+    first, *others = cluster.members
     plane.start_server(300)
     wait_for("the namespace", lambda: "default" in [item["metadata"]["name"] for item in plane.get("/api/v1/namespaces")["items"]])
     create(plane, "deleted")
@@ -54,10 +58,3 @@ def test_the_restored_objects_are_served(cluster, plane):
     wait_for_objects(plane, {"deleted": "original", "changed": "original"})
     version = create(plane, "new")
     check(version > seen, f"the resource version fell from {seen} to {version}")
-
-
-if not programs.is_there(control_plane.APISERVER):
-    tally.skip_all("no kube-apiserver: tests/interop/build.sh kubernetes")
-with Cluster(3) as store, contextlib.closing(control_plane.ControlPlane(store)) as server:
-    tally.scenario(test_the_restored_objects_are_served, store, server, state=lambda: server.last_words() + store.last_words())
-tally.end()

@@ -1,16 +1,14 @@
 """Space that the WAL archive frees does not end up in the restored database, where it would count toward the quota."""
 
 import os
-import tempfile
 
-from harness import tally
 from harness.clients import gateway
 from harness.clients.metrics_page import metric
 from harness.member import Member
 from harness.programs import kedgeutl, said
 from harness.subjects.archive import live_hash
 from harness.subjects.backup import wait_for_first_backup
-from harness.tally import equal, expect, wait_for
+from harness.tally import check, equal, expect, wait_for
 
 VALUE_BYTES, VALUES = 500_000, 4
 
@@ -20,16 +18,16 @@ def restored_bytes(member, backups, data):
     revision = gateway.put(member, "last")
     wait_for("the WAL is archived", lambda: metric(member, "kedge_backup_log_revision") >= revision)
     result = kedgeutl("snapshot", "restore", backups, f"--data-dir={data}")
-    tally.check(result.status == 0, result.errors)
+    check(result.status == 0, result.errors)
     database = os.path.join(data, "member/snap/db")
     equal("the hash", int(kedgeutl("hashkv", database).out.split(",")[0]), live_hash(member, revision))
     return os.path.getsize(database)
 
 
-with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory, Member() as source:
+def test_compacted_values_take_no_space(directory):
     destination = os.path.join(directory, "backups")
     os.mkdir(destination)
-    source.start()
+    source = Member().start()
     for number in range(VALUES):
         gateway.put(source, f"large/{number}", "x" * VALUE_BYTES)
     source.stop()
@@ -42,4 +40,3 @@ with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory, Member() as 
     size = restored_bytes(source, destination, os.path.join(directory, "compacted"))
     expect("the compacted values take no space", size < VALUE_BYTES, size)
     equal("no temporary files are left", sorted(os.listdir(directory)), ["backups", "compacted", "full"])
-tally.end()

@@ -1,4 +1,3 @@
-# Only in make prove with the thread sanitizer: it tests the offline tools.
 """The offline tools on the data directory of a crashed member, whose last writes are only in its WAL."""
 
 import json
@@ -6,27 +5,35 @@ import re
 import shutil
 from pathlib import Path
 
-from harness import programs, tally
-from harness.clients.gateway import b64, post
+import pytest
+
+from harness import programs
+from harness.clients.gateway import b64, post, put
 from harness.member import Member
 from harness.programs import kedgeutl
+from harness.subjects.repair import refusal
 from harness.tally import check, check_equal
+
+pytestmark = [pytest.mark.quick, pytest.mark.slow("it tests the offline tools", sanitizer="thread")]
 
 WRITES = 20
 LAGS = "but the member's WAL continues to index"
 
 
-def crash(member: Member) -> None:
+@pytest.fixture
+def member() -> Member:
     """The key `first` is in the database, and the others are only in the WAL."""
-    post(member.start(), "kv/put", {"key": b64("first"), "value": b64("x")})
+    member = Member("--backend-batch-interval=1h")
+    put(member.start(), "first")
     member.stop()
     result = kedgeutl("hashkv", f"{member.data}/member/snap/db")
     check_equal("hashkv after a clean stop", (result.status, result.errors), (0, ""))
     member.start()
     for i in range(WRITES):
-        post(member, "kv/put", {"key": b64(f"k{i}"), "value": b64(f"value-{i}-end")})
+        put(member, f"k{i}", f"value-{i}-end")
     refused("is in use", member.data)
     member.kill()
+    return member
 
 
 def copy(member: Member, name: str) -> str:
@@ -112,18 +119,9 @@ def test_the_advice_for_a_corrupt_end_keeps_the_intact_writes(member: Member) ->
         file.seek(end)
         file.write(b"X" * 512)
     member.flags = [f"--wal-dir={wal}"]
-    member.begin()
-    tally.wait_for("the refusal", lambda: not member.running())
-    command = re.search("`kedgeutl ([^`]*)`", json.loads(member.output(1))["advice"])[1]
+    command = re.search("`kedgeutl ([^`]*)`", refusal(member)["advice"])[1]
     result = programs.run("sh", "-c", f'"$0" {command}', programs.KEDGEUTL)
     check(result.status == 0 and "are left out" in result.errors, result)
     member.data, member.flags = f"{member.data}.restored", []
     found = post(member.start(), "kv/range", {"key": b64("k"), "range_end": b64("l"), "count_only": True})
     check_equal("the intact writes", int(found["count"]), WRITES - 1)
-
-
-with Member("--backend-batch-interval=1h") as the_member:
-    crash(the_member)
-    for test in tally.scenarios(dict(globals())):
-        tally.scenario(test, the_member)
-tally.end()

@@ -5,9 +5,12 @@ import os
 import shlex
 import shutil
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
+from harness.cluster import Cluster
 from harness.programs import kedgectl, kedgeutl, said
-from harness.subjects.lineages import ARCHIVE, archived, put, run_scenarios, start_archiving, state_of
+from harness.subjects.lineages import ARCHIVE, archived, put, start_archiving, state_of
 from harness.tally import check, check_equal, wait_for
 
 REFUSED = "restored from different data"
@@ -36,7 +39,7 @@ def save(site, member, color):
 
 
 def test_the_archive_grows_between_the_restores(site):
-    source, cluster = site.member(ARCHIVE), site.cluster()
+    source, cluster = site.member(ARCHIVE), Cluster(3)
     start_archiving(source)
     for color, members in (("red", cluster.members[:2]), ("blue", cluster.members[2:])):
         said(source, "put", "color", color)
@@ -48,21 +51,21 @@ def test_the_archive_grows_between_the_restores(site):
 
 def test_two_snapshot_files_with_the_same_revision(site):
     red, blue = (save(site, site.member().start(), color) for color in ("red", "blue"))
-    cluster = site.cluster()
+    cluster = Cluster(3)
     for member, path in zip(cluster.members, (red, red, blue), strict=True):
         site.restore(member, source=path)
     check_excluded(cluster, "red")
 
 
 def test_a_member_that_was_not_restored(site):
-    red, cluster = save(site, site.member().start(), "red"), site.cluster()
+    red, cluster = save(site, site.member().start(), "red"), Cluster(3)
     for member in cluster.members[:2]:
         site.restore(member, source=red)
     check_excluded(cluster, "red")
 
 
 def test_the_printed_commands_give_one_cluster(site):
-    source, cluster = site.member(ARCHIVE), site.cluster()
+    source, cluster = site.member(ARCHIVE), Cluster(3)
     lineage = start_archiving(source)
     put(source, "before", 3)
     revision = archived(source)[1]
@@ -87,9 +90,8 @@ def test_the_printed_commands_give_one_cluster(site):
         check_equal(member.name, said(member, "get", "", "--prefix", "--keys-only").split(), ["after0", "before0", "before1", "before2"])
 
 
+@pytest.mark.etcd
 def test_a_restore_from_a_file_has_the_ids_of_etcdutl(site):
-    if not programs.is_there(programs.ETCDUTL):
-        raise tally.Skipped("the official etcdutl is not built")
     red, member = save(site, site.member().start(), "red"), site.member()
     ids = []
     for tool in (programs.KEDGEUTL, programs.ETCDUTL):
@@ -101,6 +103,3 @@ def test_a_restore_from_a_file_has_the_ids_of_etcdutl(site):
         member.stop()
         shutil.rmtree(member.data)
     check_equal("cluster id and member id", ids[0], ids[1])
-
-
-run_scenarios(tally.scenarios(globals()))

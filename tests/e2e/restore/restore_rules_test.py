@@ -1,80 +1,37 @@
-"""A restore or a recovery drops only writes from before its command ran, and one member never stops a quorum.
+"""A restore or a recovery drops only writes from before its command ran, and one member never stops a quorum."""
 
-Without KEDGE_TEST_ALL, only the scenarios in SAMPLE run. Arguments select scenarios by name."""
-
-import json
 import os
 import re
 import shlex
 import shutil
 import signal
 import socket
-import sys
-from http.client import HTTPException
 from pathlib import Path
 
-from e2e.restore.emergency_test import done, refused
+import pytest
 
-from harness import tally
-from harness.init_cluster import InitCluster
+from harness.init_cluster import InitCluster, done, refused
 from harness.ports import free_port
 from harness.programs import KEDGEUTL, run
+from harness.subjects.restore import (
+    MAJORITY,
+    check_whole,
+    last_advice,
+    list_only_itself,
+    listen,
+    prepare,
+    send,
+    start_in_order,
+    wait_logged,
+)
 from harness.tally import check, check_equal, wait_for
 
-MAJORITY = "--require-majority"
+slow = pytest.mark.slow("each case starts a cluster, so CI runs a sample")
 
 
-def prepare(cluster):
-    """The snapshot has the key a, and the cluster also has b."""
-    cluster.start()
-    cluster.put("a")
-    cluster.snapshot = f"{cluster.top}/snapshot.db"
-    check_equal("the keys", cluster.keys(cluster.hosts[0]), ["a"])
-    check_equal("snapshot save", cluster.ctl("snapshot", "save", cluster.snapshot, at=cluster.hosts[0]).status, 0)
-    cluster.put("b")
-
-
-def listen(host):
-    """Starts a member that may not get ready, and waits for its ports."""
-    def responds():
-        try:
-            return host.get("/metrics", 1)
-        except (OSError, HTTPException):  # a member restarts in order to join
-            return None
-
-    host.begin()
-    wait_for(f"the ports of {host.name}", responds)
-
-
-def wait_logged(host, text):
-    wait_for(f"{text!r} in the log of {host.name}", lambda: text in host.output(2000), pause=0.1)
-
-
-def last_advice(host, problem):
-    check_equal(f"the exit status of {host.name}", host.process.wait(60), 1)
-    line = json.loads(host.output(1))
-    check(problem in line["msg"], line)
-    return line["advice"]
-
-
-def check_whole(cluster, keys):
-    result = cluster.ctl("status", "--wait", "--wait-timeout=50s")
-    check_equal(f"status --wait: {result}", result.status, 0)
-    for host in cluster.hosts:
-        check_equal(f"the keys of {host.name}", cluster.keys(host), keys)
-    voters = [name for name, member in cluster.members(cluster.hosts[0]).items() if not member.get("isLearner")]
-    check_equal("the voters", sorted(voters), [host.name for host in cluster.hosts])
-
-
-def start_in_order(cluster, first, keys):
-    listen(first)
-    cluster.start(*(host for host in cluster.hosts if host is not first))
-    check_whole(cluster, keys)
-
-
-def send(number, *hosts):
-    for host in hosts:
-        host.process.send_signal(number)
+@pytest.fixture
+def cluster():
+    return prepare(InitCluster())
 
 
 def replace(cluster, host, at):
@@ -110,6 +67,7 @@ def test_a_restore_waits_for_a_majority_and_its_old_copy_does_no_harm(cluster, m
     check_equal("the keys", cluster.keys(m3), ["a", "c"])
 
 
+@slow
 def test_an_old_copy_and_an_emptied_host_start_another_history(cluster, m1, m2, m3):
     cluster.kill()
     done(m1, "restore", MAJORITY, cluster.snapshot)
@@ -129,26 +87,26 @@ def test_an_old_copy_and_an_emptied_host_start_another_history(cluster, m1, m2, 
     check_equal("the keys", cluster.keys(m2), ["a", "d"])
 
 
-def test_a_waiting_restore_restarts_after_a_member_has_joined(*_):
-    with InitCluster(5) as cluster:
-        prepare(cluster)
-        m1, m2, m3, m4, m5 = cluster.hosts
-        cluster.kill()
-        done(m1, "restore", MAJORITY, cluster.snapshot)
-        listen(m1)
-        m2.begin()
-        wait_for("m2 to join", lambda: re.search(r"(?s)joining the restored.*serving peer traffic", m2.output(2000)), pause=0.1)
-        m1.kill()
-        m2.kill()
-        result = m2.tool("restore", MAJORITY, m2.data)
-        check(result.status != 0 and "has no data" in result.errors, result)
-        listen(m1)
-        cluster.start(m3, m4)
-        m1.kill()
-        cluster.start(m2)  # it completes the quorum
-        cluster.start(m1, m5)
-        check_whole(cluster, ["a"])
-        check_equal("the directories that m2 has set aside", len(list(Path(m2.data, "damaged").glob("*Z*"))), 1)
+@slow
+def test_a_waiting_restore_restarts_after_a_member_has_joined():
+    cluster = prepare(InitCluster(5))
+    m1, m2, m3, m4, m5 = cluster.members
+    cluster.kill()
+    done(m1, "restore", MAJORITY, cluster.snapshot)
+    listen(m1)
+    m2.begin()
+    wait_for("m2 to join", lambda: re.search(r"(?s)joining the restored.*serving peer traffic", m2.output(2000)), pause=0.1)
+    m1.kill()
+    m2.kill()
+    result = m2.tool("restore", MAJORITY, m2.data)
+    check(result.status != 0 and "has no data" in result.errors, result)
+    listen(m1)
+    cluster.start(m3, m4)
+    m1.kill()
+    cluster.start(m2)  # it completes the quorum
+    cluster.start(m1, m5)
+    check_whole(cluster, ["a"])
+    check_equal("the directories that m2 has set aside", len(list(Path(m2.data, "damaged").glob("*Z*"))), 1)
 
 
 def test_an_abandoned_restore_stays_overtaken(cluster, m1, m2, m3):
@@ -167,6 +125,7 @@ def test_an_abandoned_restore_stays_overtaken(cluster, m1, m2, m3):
     advice = last_advice(m1, "the restore will not take effect")
     cluster.start(m2, m3)
     m1.begin()
+    m1.process.may_exit(1)
     wait_for("the finding", lambda: "The restore on m1 will not take effect" in cluster.ctl("status", at=m2).out, pause=0.2)
     check_equal("the keys", cluster.keys(m3), ["a", "b", "c"])
     cluster.kill()
@@ -194,6 +153,7 @@ def test_a_member_that_was_only_cut_off_stops_and_both_sides_keep_their_writes(c
     check("lone" in run(KEDGEUTL, "diff", cluster.snapshot, aside).out, "the write of m1 was not kept")
 
 
+@slow
 def test_elections_and_lease_expiry_do_not_overtake_a_restore(cluster, m1, m2, m3):
     lease = cluster.said("lease", "grant", "3")["ID"]
     cluster.said("put", "leased", "x", f"--lease={lease:x}")
@@ -207,7 +167,8 @@ def test_elections_and_lease_expiry_do_not_overtake_a_restore(cluster, m1, m2, m
     start_in_order(cluster, m1, ["a"])
 
 
-def test_repeated_restores_on_an_emptied_host_replace_each_other_and_are_no_repairs(cluster, m1, m2, _):
+@slow
+def test_repeated_restores_on_an_emptied_host_replace_each_other_and_are_no_repairs(cluster, m1, m2):
     before = cluster.said("get", "a")["header"]
     for flags in ([], [MAJORITY], []):
         cluster.kill()
@@ -224,11 +185,12 @@ def test_repeated_restores_on_an_emptied_host_replace_each_other_and_are_no_repa
     check_equal("the keys", cluster.keys(m2), ["a", "c"])
 
 
-def test_a_restore_on_every_host_acknowledges_nothing_before_they_meet(cluster, *hosts):
+@slow
+def test_a_restore_on_every_host_acknowledges_nothing_before_they_meet(cluster):
     cluster.kill()
-    for host in hosts:
+    for host in cluster.members:
         done(host, "restore", MAJORITY, cluster.snapshot)
-    for host in hosts[:2]:
+    for host in cluster.members[:2]:
         listen(host)
         check(cluster.ctl("put", "alone", "x", "--command-timeout=2s").status != 0, f"{host.name} has accepted a write alone")
         host.stop()
@@ -236,6 +198,7 @@ def test_a_restore_on_every_host_acknowledges_nothing_before_they_meet(cluster, 
     check_whole(cluster, ["a"])
 
 
+@slow
 def test_restores_of_different_data_wait_for_the_operator(cluster, m1, m2, m3):
     check_equal("the keys", cluster.keys(m2), ["a", "b"])
     cluster.kill()
@@ -252,6 +215,7 @@ def test_restores_of_different_data_wait_for_the_operator(cluster, m1, m2, m3):
     check_whole(cluster, ["a", "b"])
 
 
+@slow
 def test_member_replace_overrides_a_later_write(cluster, m1, m2, m3):
     cluster.kill()
     done(m1, "restore", cluster.snapshot)
@@ -267,6 +231,7 @@ def test_member_replace_overrides_a_later_write(cluster, m1, m2, m3):
     check_equal("the keys", cluster.keys(m3), ["a"])
 
 
+@slow
 def test_members_that_were_removed_after_a_recovery_stay_out(cluster, m1, m2, m3):
     cluster.kill()
     done(m1, "recover", "--force")
@@ -278,6 +243,7 @@ def test_members_that_were_removed_after_a_recovery_stay_out(cluster, m1, m2, m3
     cluster.put("c", at=m1)
 
 
+@slow
 def test_a_restore_names_the_writes_of_a_running_survivor(cluster, m1, m2, m3):
     check_equal("the keys", cluster.keys(m2), ["a", "b"])
     cluster.kill(m1, m3)
@@ -286,6 +252,7 @@ def test_a_restore_names_the_writes_of_a_running_survivor(cluster, m1, m2, m3):
     check("m2 is running, and has later writes, up to revision 3" in out, out)
 
 
+@slow
 def test_recover_compares_no_indexes_across_histories(cluster, m1, m2, m3):
     for i in range(30):
         cluster.put(f"bad{i}", at=m3)
@@ -301,38 +268,38 @@ def test_recover_compares_no_indexes_across_histories(cluster, m1, m2, m3):
     check("running with another history" in out and "This member has the most data" in out, out)
 
 
-def test_recover_before_the_first_backup(cluster, m1, *_):
+@slow
+def test_recover_before_the_first_backup(cluster, m1):
     cluster.kill()
     shutil.rmtree(cluster.backups)
     os.mkdir(cluster.backups)
     check("backup-dir is empty" in done(m1, "recover", "--dry-run"), "the empty destination is not named")
 
 
-def test_a_restore_follows_hosts_to_new_addresses(cluster, m1, *_):
+@slow
+def test_a_restore_follows_hosts_to_new_addresses(cluster, m1):
     cluster.kill()
-    for old, new in [(host.peer_port, free_port()) for host in cluster.hosts]:
-        for host in cluster.hosts:
+    for old, new in [(host.peer_port, free_port()) for host in cluster.members]:
+        for host in cluster.members:
             host.config.write_text(host.config.read_text().replace(f":{old}", f":{new}"))
     done(m1, "restore", MAJORITY, cluster.snapshot)
     start_in_order(cluster, m1, ["a"])
 
 
-def test_a_voter_that_never_started_does_not_block_a_restore(cluster, m1, *_):
+@slow
+def test_a_voter_that_never_started_does_not_block_a_restore(cluster, m1):
     url = f"--peer-urls=https://127.0.0.1:{free_port()}"
     wait_for("the new member", lambda: cluster.ctl("member", "add", "m4", url).status == 0, pause=0.5)
-    for host in cluster.hosts:
+    for host in cluster.members:
         cluster.keys(host)
-    for host in cluster.hosts:
+    for host in cluster.members:
         host.stop()
     check("Left out" in done(m1, "restore", MAJORITY, cluster.snapshot), "m4 is expected")
     start_in_order(cluster, m1, ["a"])
 
 
-def list_only_itself(host):
-    host.config.write_text(re.sub(r'(?m)^(initial-cluster: "m1=[^,]*),.*', r'\1"', host.config.read_text()))
-
-
-def test_the_snapshot_completes_the_members_and_the_cluster_id_may_be_unknown(cluster, m1, *_):
+@slow
+def test_the_snapshot_completes_the_members_and_the_cluster_id_may_be_unknown(cluster, m1):
     cluster.kill()
     shutil.rmtree(m1.data)
     list_only_itself(m1)
@@ -340,7 +307,8 @@ def test_the_snapshot_completes_the_members_and_the_cluster_id_may_be_unknown(cl
     start_in_order(cluster, m1, ["a"])
 
 
-def test_a_majority_of_too_few_members_is_refused(cluster, m1, *_):
+@slow
+def test_a_majority_of_too_few_members_is_refused(cluster, m1):
     cluster.back_up()
     cluster.kill()
     shutil.rmtree(m1.data)
@@ -356,26 +324,28 @@ def test_a_majority_of_too_few_members_is_refused(cluster, m1, *_):
     refused(m1, "could serve as a second cluster", "restore", MAJORITY, cluster.snapshot)  # the data is outdated
 
 
-def test_a_restore_of_three_out_of_five_members_is_refused(*_):
-    with InitCluster(5) as cluster:
-        prepare(cluster)
-        cluster.back_up()
-        cluster.kill()
-        m1 = cluster.hosts[0]
-        shutil.rmtree(m1.data)
-        settings = m1.config.read_text()
-        m1.config.write_text(re.sub(r',m4=[^"]*', "", settings))
-        done(m1, "restore", cluster.snapshot)
-        refused(m1, "could serve as a second cluster", "restore", MAJORITY, cluster.snapshot)  # the backup lists five
-        m1.config.write_text(settings)
-        shutil.rmtree(cluster.backups)
-        refused(m1, "could serve as a second cluster", "restore", MAJORITY, cluster.snapshot)  # the flags do
-        shutil.rmtree(m1.data)
-        check("once 3 of the 5 members run" in done(m1, "restore", MAJORITY, cluster.snapshot), "the advice does not work")
+@slow
+def test_a_restore_of_three_out_of_five_members_is_refused():
+    cluster = prepare(InitCluster(5))
+    cluster.back_up()
+    cluster.kill()
+    m1 = cluster.members[0]
+    shutil.rmtree(m1.data)
+    settings = m1.config.read_text()
+    m1.config.write_text(re.sub(r',m4=[^"]*', "", settings))
+    done(m1, "restore", cluster.snapshot)
+    refused(m1, "could serve as a second cluster", "restore", MAJORITY, cluster.snapshot)  # the backup lists five
+    m1.config.write_text(settings)
+    shutil.rmtree(cluster.backups)
+    refused(m1, "could serve as a second cluster", "restore", MAJORITY, cluster.snapshot)  # the flags do
+    shutil.rmtree(m1.data)
+    check("once 3 of the 5 members run" in done(m1, "restore", MAJORITY, cluster.snapshot), "the advice does not work")
 
 
+@slow
 def test_members_that_only_the_archive_lists_are_not_left_out(cluster, m1, m2, m3):
     for host in (m3, m2):
+        host.process.may_exit(0)
         wait_for("the removal", lambda host=host: cluster.ctl("member", "remove", host.name, at=m1).status == 0, pause=0.5)
         host.kill()
         shutil.rmtree(host.data)
@@ -392,28 +362,9 @@ def test_members_that_only_the_archive_lists_are_not_left_out(cluster, m1, m2, m
     check("once 2 of the 2 members run" in done(m1, "restore", MAJORITY, f"--identity={cluster.key}"), "m1 would serve alone")
 
 
-def test_a_drill_is_not_told_to_stop_production(cluster, m1, m2, _):
+@slow
+def test_a_drill_is_not_told_to_stop_production(cluster, m1, m2):
     m1.stop()
     m1.config.write_text(m1.config.read_text().replace(f":{m1.peer_port}", f":{free_port()}"))
     check("stop" not in refused(m1, "For a drill, use", "restore", MAJORITY, cluster.snapshot).errors, "it says to stop production")
     check_equal("the keys", cluster.keys(m2), ["a", "b"])
-
-
-SAMPLE = (test_a_restore_waits_for_a_majority_and_its_old_copy_does_no_harm, test_an_abandoned_restore_stays_overtaken,
-          test_a_member_that_was_only_cut_off_stops_and_both_sides_keep_their_writes)
-
-
-def run_scenario(test, set_up=prepare):
-    with InitCluster() as cluster:
-        def prepared():
-            set_up(cluster)
-            test(cluster, *cluster.hosts)
-
-        tally.scenario(prepared, name=test.__name__, state=cluster.last_words)
-
-
-if __name__ == "__main__":
-    for scenario in tally.scenarios(globals()):
-        if scenario.__name__ in sys.argv[1:] or (not sys.argv[1:] and (scenario in SAMPLE or os.environ.get("KEDGE_TEST_ALL"))):
-            run_scenario(scenario)
-    tally.end()

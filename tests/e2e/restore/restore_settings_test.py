@@ -1,6 +1,5 @@
 """kedgeutl restore and recover find a member's settings in variables, environment files and static pod manifests."""
 
-import contextlib
 import json
 import os
 import shlex
@@ -9,23 +8,27 @@ import socket
 import tempfile
 from pathlib import Path
 
-from harness import certificates, tally
+import pytest
+
+from harness import certificates
 from harness.cluster import Cluster
 from harness.member import Member
 from harness.programs import KEDGEUTL, ctl, environment, kedgeutl, run, said
+from harness.subjects.restore import FAST, check_result, listen, variables
 from harness.tally import check, check_equal, wait_for
 
-FAST = "--heartbeat-interval=50", "--election-timeout=500"
 
-
-def expect(result, status, *texts):
-    check(result.status == status and all(text in result.out + result.errors for text in texts), f"expected {status} and {texts}, got {result}")
-    return result
-
-
-def variables(member):
-    return {"ETCD_NAME": member.name, "ETCD_DATA_DIR": member.data, "ETCD_INITIAL_CLUSTER": member.initial,
-            "ETCD_INITIAL_ADVERTISE_PEER_URLS": member.peer_url, "KEDGE_BACKUP_DIR": f"{member.folder}/backups"}
+@pytest.fixture
+def member():
+    member = Member(*FAST)
+    os.mkdir(f"{member.folder}/backups")
+    member.flags.append(f"--backup-dir={member.folder}/backups")
+    said(member.start(), "put", "key", "old")
+    said(member, "backup", "now", "--wait")
+    said(member, "snapshot", "save", f"{member.folder}/old.db")
+    said(member, "put", "key", "new")
+    member.stop()
+    return member
 
 
 def env_file(member):
@@ -58,12 +61,12 @@ def dry_run_on_host(files, *arguments, **more):
     """Runs a restore on a host whose /etc has only these files, and whose /var/lib is empty."""
     unshare = "unshare", "--mount", *([] if os.geteuid() == 0 else ["--map-root-user"])
     if run(*unshare, "true").status != 0:
-        raise tally.Skipped("no mount namespaces")
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as etc:
-        for name, text in files.items():
-            write(etc, name, text)
-        script = 'mount -t tmpfs none /var/lib && mount --bind "$0" /etc && exec "$@"'
-        return run(*unshare, "sh", "-c", script, etc, KEDGEUTL, "restore", "--dry-run", *arguments, env=environment(**more))
+        pytest.skip("no mount namespaces here")
+    etc = tempfile.mkdtemp()
+    for name, text in files.items():
+        write(etc, name, text)
+    script = 'mount -t tmpfs none /var/lib && mount --bind "$0" /etc && exec "$@"'
+    return run(*unshare, "sh", "-c", script, etc, KEDGEUTL, "restore", "--dry-run", *arguments, env=environment(**more))
 
 
 def test_the_only_source_on_a_host_is_found(member):
@@ -78,36 +81,37 @@ def test_the_only_source_on_a_host_is_found(member):
         *(({f"kubernetes/{path}": manifest(member), "default/kedge": "#ETCD_NAME=a\n"}, f"/etc/kubernetes/{path}")
           for path in ("manifests/etcd.yaml", "stopped/etcd.yaml", "etcd.yaml")),
     ]:
-        expect(dry_run_on_host(files), 0, f"Using the settings in {source}: member m1, data directory {member.data}.")
-    expect(dry_run_on_host({}, **variables(member)), 0, "Using the settings in the environment: member m1")
-    expect(dry_run_on_host({}), 1, "found no member's settings", "--manifest")
+        check_result(dry_run_on_host(files), 0, f"Using the settings in {source}: member m1, data directory {member.data}.")
+    check_result(dry_run_on_host({}, **variables(member)), 0, "Using the settings in the environment: member m1")
+    check_result(dry_run_on_host({}), 1, "found no member's settings", "--manifest")
 
 
 def test_the_unit_supplies_defaults(member):
     files = {"default/kedge": env_file(member).split("\n", 3)[3] + "export ETCD_NAME=other\n"}
-    expect(dry_run_on_host(files), 0, f"member {socket.gethostname()}, data directory /var/lib/kedge.", "systemd ignores ETCD_NAME")
+    check_result(dry_run_on_host(files), 0, f"member {socket.gethostname()}, data directory /var/lib/kedge.", "systemd ignores ETCD_NAME")
     drop_in = "systemd/system/kedge.service.d/override.conf"
-    expect(dry_run_on_host(files | {drop_in: "[Service]\nNice=-5\n"}), 0)
+    check_result(dry_run_on_host(files | {drop_in: "[Service]\nNice=-5\n"}), 0)
     for line in ("ExecStart=/usr/bin/kedge --name=x", 'Environment="ETCD_NAME=x"', "EnvironmentFile=/etc/x"):
-        expect(dry_run_on_host(files | {drop_in: f"[Service]\n{line}\n"}), 1, drop_in, "--env-file")
+        check_result(dry_run_on_host(files | {drop_in: f"[Service]\n{line}\n"}), 1, drop_in, "--env-file")
 
 
 def test_several_sources_need_a_flag(member):
     files = {"kedge/kedge.yaml": config_file(member), "kubernetes/etcd.yaml": manifest(member)}
     result = dry_run_on_host(files, "--config-file=", ETCD_NAME="other", KEDGE_BACKUP_DIR=f"{member.folder}/backups")
-    expect(result, 0, "settings in /etc/kedge/kedge.yaml")  # as in 0.2.0
-    expect(dry_run_on_host(files | {"default/kedge": env_file(member)}), 1, "several sources")
+    check_result(result, 0, "settings in /etc/kedge/kedge.yaml")  # as in 0.2.0
+    check_result(dry_run_on_host(files | {"default/kedge": env_file(member)}), 1, "several sources")
     files = {"default/kedge": env_file(member), "kubernetes/etcd.yaml": manifest(member), "kubernetes/old/etcd.yaml": manifest(member)}
-    choices = expect(dry_run_on_host(files), 1, "several sources").errors.splitlines()[1:]
+    choices = check_result(dry_run_on_host(files), 1, "several sources").errors.splitlines()[1:]
     check_equal("the number of choices", len(choices), len(files))
     for flag, path in map(str.split, choices):
-        expect(dry_run_on_host(files, flag, path, ETCD_NAME="other"), 0, f"settings in {path}", "member m1")
-    expect(dry_run_on_host(files, "--from-env", *choices[0].split()), 1, "several sources")
+        check_result(dry_run_on_host(files, flag, path, ETCD_NAME="other"), 0, f"settings in {path}", "member m1")
+    check_result(dry_run_on_host(files, "--from-env", *choices[0].split()), 1, "several sources")
     files = {"default/kedge": env_file(member)}
-    expect(dry_run_on_host(files, **variables(member)), 0)
-    expect(dry_run_on_host(files, ETCD_DATA_DIR="/var/lib/other"), 1, "--env-file /etc/default/kedge or --from-env")
+    check_result(dry_run_on_host(files, **variables(member)), 0)
+    check_result(dry_run_on_host(files, ETCD_DATA_DIR="/var/lib/other"), 1, "--env-file /etc/default/kedge or --from-env")
 
 
+@pytest.mark.quick
 def test_unusable_settings_name_the_cause(member):
     unknown = {"valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}
     doubling = [{"name": "A", "value": "$(A)$(A)"}] * 40
@@ -130,18 +134,19 @@ def test_unusable_settings_name_the_cause(member):
         ("env-file", "\0".join(env_file(member)), "UTF-8"),
         ("env-file", "ETCD_NAME=m1\n", "data-dir must be an absolute path"),
     ]:
-        expect(kedgeutl("restore", "--dry-run", f"--{flag}", write(member.folder, "bad", text)), 1, cause)
+        check_result(kedgeutl("restore", "--dry-run", f"--{flag}", write(member.folder, "bad", text)), 1, cause)
     for flag in ("--env-file", "--manifest"):
-        expect(kedgeutl("recover", "--dry-run", flag, ""), 1, f"{flag} is empty")
+        check_result(kedgeutl("recover", "--dry-run", flag, ""), 1, f"{flag} is empty")
 
 
 def test_a_pod_can_have_a_configuration_file(member):
     write(member.folder, "pod-config.yaml", config_file(member).replace(member.data, "/shared/etcd"))
     path = write(member.folder, "pod.yaml", manifest(member, command=None, args=["--config-file=/shared/pod-config.yaml"]))
-    expect(kedgeutl("restore", "--dry-run", "--manifest", path), 0, f"data directory {member.data}.")
-    expect(kedgeutl("restore", "--dry-run", "--manifest", path, env=environment(KEDGE_BACKUP_DIR=f"{member.folder}/moved")), 1, "/moved")
+    check_result(kedgeutl("restore", "--dry-run", "--manifest", path), 0, f"data directory {member.data}.")
+    check_result(kedgeutl("restore", "--dry-run", "--manifest", path, env=environment(KEDGE_BACKUP_DIR=f"{member.folder}/moved")), 1, "/moved")
 
 
+@pytest.mark.quick
 def test_each_source_restores_undoes_and_recovers(member):
     def value():
         try:
@@ -152,69 +157,45 @@ def test_each_source_restores_undoes_and_recovers(member):
     for flags, env in [(["--from-env"], environment(**variables(member))),
                        (["--env-file", write(member.folder, "my settings", env_file(member))], environment()),
                        (["--manifest", write(member.folder, "etcd.yaml", manifest(member))], environment())]:
-        out = expect(kedgeutl("restore", *flags, f"{member.folder}/old.db", env=env), 0).out
+        out = check_result(kedgeutl("restore", *flags, f"{member.folder}/old.db", env=env), 0).out
         check_equal(f"the value after a restore with {flags}", value(), "old")
-        expect(kedgeutl(*shlex.split(out.split("undo")[1].split("kedgeutl ")[1].splitlines()[0]), env=env), 0)
+        check_result(kedgeutl(*shlex.split(out.split("undo")[1].split("kedgeutl ")[1].splitlines()[0]), env=env), 0)
         check_equal(f"the value after the undo with {flags}", value(), "new")
-        expect(kedgeutl("recover", "--force", *flags, env=env), 0)
+        check_result(kedgeutl("recover", "--force", *flags, env=env), 0)
         check_equal(f"the value after a recovery with {flags}", value(), "new")
 
 
-def serves_metrics(member):
-    with contextlib.suppress(OSError):
-        return member.get("/metrics")
+def test_one_node_restores_a_kubeadm_cluster():
+    shared = tempfile.mkdtemp()
+    os.mkdir(f"{shared}/backups")
+    authority = certificates.kubeadm(shared)
+    tls, identity = certificates.server_flags(authority, peer="peer"), certificates.client_flags(authority, "healthcheck-client")
+    cluster = Cluster(3, *FAST, *tls, f"--backup-dir={shared}/backups", scheme="https", identity=identity)
+    def done(member, *arguments):
+        def attempt():
+            check(member.running(), cluster.last_words())
+            result = ctl(member, *identity, *arguments)
+            return result.status == 0 and result.out
 
+        return wait_for(arguments, attempt, pause=0.2)
 
-def test_one_node_restores_a_kubeadm_cluster(_member):
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as shared:
-        os.mkdir(f"{shared}/backups")
-        authority = certificates.kubeadm(shared)
-        tls, identity = certificates.server_flags(authority, peer="peer"), certificates.client_flags(authority, "healthcheck-client")
-        with Cluster(3, *FAST, *tls, f"--backup-dir={shared}/backups", scheme="https", identity=identity) as cluster:
-            def done(member, *arguments):
-                def attempt():
-                    check(member.running(), cluster.last_words())
-                    result = ctl(member, *identity, *arguments)
-                    return result.status == 0 and result.out
-
-                return wait_for(arguments, attempt, pause=0.2)
-
-            first = cluster.start().members[0]
-            done(first, "put", "key", "old")
-            done(first, "backup", "now", "--wait")
-            done(first, "put", "key", "new")
-            path = write(shared, "etcd.yaml", manifest(first, *(flag.replace(shared, "/shared") for flag in tls), shared=shared))
-            expect(kedgeutl("recover", "--dry-run", "--manifest", path), 1, "m3           running, Raft index")
-            for member in cluster.members:
-                member.stop()
-                member.initial = f"{member.name}={member.peer_url}"
-            emptied = cluster.members[2]
-            emptied.initial, emptied.state = f"{emptied.initial},{first.initial}", "existing"
-            for member in (first, emptied):
-                shutil.rmtree(member.data)
-            for _ in range(2):  # an operator may repeat the step
-                expect(kedgeutl("restore", "--require-majority", "--manifest", path), 0)
-            first.begin()
-            wait_for("the restored member", lambda: serves_metrics(first))
-            for member in cluster.members[1:]:
-                member.begin()
-            for member in cluster.members:
-                check_equal(f"the value on {member.name}", done(member, "get", "key", "--print-value-only"), "old\n")
-
-
-def main():
-    with Member(*FAST) as member:
-        os.mkdir(f"{member.folder}/backups")
-        member.flags.append(f"--backup-dir={member.folder}/backups")
-        said(member.start(), "put", "key", "old")
-        said(member, "backup", "now", "--wait")
-        said(member, "snapshot", "save", f"{member.folder}/old.db")
-        said(member, "put", "key", "new")
+    first = cluster.start().members[0]
+    done(first, "put", "key", "old")
+    done(first, "backup", "now", "--wait")
+    done(first, "put", "key", "new")
+    path = write(shared, "etcd.yaml", manifest(first, *(flag.replace(shared, "/shared") for flag in tls), shared=shared))
+    check_result(kedgeutl("recover", "--dry-run", "--manifest", path), 1, "m3           running, Raft index")
+    for member in cluster.members:
         member.stop()
-        for test in tally.scenarios(globals()):
-            tally.scenario(test, member, state=member.output)
-    tally.end()
-
-
-if __name__ == "__main__":
-    main()
+        member.initial = f"{member.name}={member.peer_url}"
+    emptied = cluster.members[2]
+    emptied.initial, emptied.state = f"{emptied.initial},{first.initial}", "existing"
+    for member in (first, emptied):
+        shutil.rmtree(member.data)
+    for _ in range(2):  # an operator may repeat the step
+        check_result(kedgeutl("restore", "--require-majority", "--manifest", path), 0)
+    listen(first)
+    for member in cluster.members[1:]:
+        member.begin()
+    for member in cluster.members:
+        check_equal(f"the value on {member.name}", done(member, "get", "key", "--print-value-only"), "old\n")

@@ -9,10 +9,13 @@ import signal
 import subprocess
 import time
 
-from harness import tally
-from harness.member import Member
-from harness.programs import ETCDUTL, KEDGECTL, KEDGEUTL, begin, ended, is_there, kedgeutl, run, said
+import pytest
+
+from harness.cluster import Cluster
+from harness.programs import ETCDUTL, KEDGECTL, KEDGEUTL, begin, ended, kedgeutl, run, said
 from harness.tally import expect
+
+pytestmark = pytest.mark.quick
 
 KEYS = 2000
 
@@ -26,8 +29,10 @@ def status(path, program=KEDGEUTL):
     return json.loads(good(f"{program} snapshot status {path}", run(program, "-w", "json", "snapshot", "status", path)))
 
 
-def make_snapshot(member, path):
+@pytest.fixture
+def path(member):
     """Some thousand keys of different sizes, deletes, a compaction, leases."""
+    path = os.path.join(member.folder, "snap.db")
     ctl = (KEDGECTL, f"--endpoints={member.endpoint}")
     for start in range(0, KEYS, 100):
         lines = "".join(f'put k{i % 700:04} "{"v" * (i % 900)}{i}"\n' for i in range(start, start + 100))
@@ -37,45 +42,38 @@ def make_snapshot(member, path):
     good("compaction", run(*ctl, "compaction", "12"))
     good("a put after it", run(*ctl, "put", "last", "one"))
     good("save", run(*ctl, "snapshot", "save", path))
+    return path
 
 
-def check_three_members(folder, path):
-    members = [Member(name=f"m{i}") for i in (1, 2, 3)]
-    initial = ",".join(m.initial for m in members)
-    try:
-        for m in members:
-            m.initial = initial
-            tool = [KEDGECTL, KEDGEUTL][m is members[0]]
-            good(f"{tool} restore of {m.name}", run(tool, "snapshot", "restore", path, f"--data-dir={m.data}", f"--name={m.name}",
-                 f"--initial-cluster={initial}", f"--initial-advertise-peer-urls={m.peer_url}", "--bump-revision=auto"))
-            m.begin()
-        for m in members:
-            m.wait_ready()
-        revision = status(path)["revision"] + 1000000000
-        ends = ",".join(m.endpoint for m in members)
-        hashes = [x["HashKV"] for x in json.loads(good("hashkv", run(KEDGECTL, f"--endpoints={ends}", "-w", "json", "endpoint", "hashkv")))]
-        expect("three members with one hash", len({(x["hash"], x["hash_revision"]) for x in hashes}) == 1, hashes)
-        expect("the bumped revision", hashes[0]["hash_revision"] == revision, hashes[0])
-        expect("nothing of the old cluster's members", len(json.loads(good("members", run(KEDGECTL, f"--endpoints={ends}", "-w", "json", "member", "list")))["members"]) == 3)
-        one = (KEDGECTL, f"--endpoints={members[0].endpoint}")
-        expect("the last put", good("get", run(*one, "get", "last", "--print-value-only")) == "one\n")
-        expect("old revisions are compacted", "has been compacted" in run(*one, "get", "last", f"--rev={revision - 1}")[2])
-        watch = begin(*one, "watch", "", "--prefix", f"--rev={revision}")
-        good("a put", run(*one, "put", "new", "1"))
-        expect("a watch from the bumped revision on begins with what comes next", watch.stdout.readline() == "PUT\n" and watch.stdout.readline() == "new\n")
-        watch.kill()
-        ended(watch)
-        other = (KEDGECTL, f"--endpoints={members[2].endpoint}")
-        got = json.loads(good("get from another", run(*other, "-w", "json", "get", "new")))["kvs"][0]
-        expect("the next revision", got["mod_revision"] == revision + 1, got)
-        lease = json.loads(good("leases", run(*other, "-w", "json", "lease", "list")))["leases"]
-        expect("the lease is there", len(lease) == 1, lease)
-    finally:
-        for m in members:
-            m.close()
+def test_three_members(path):
+    cluster = Cluster(3)
+    members, initial, ends = cluster.members, cluster.initial(), cluster.endpoints
+    for m in members:
+        tool = [KEDGECTL, KEDGEUTL][m is members[0]]
+        good(f"{tool} restore of {m.name}", run(tool, "snapshot", "restore", path, f"--data-dir={m.data}", f"--name={m.name}",
+             f"--initial-cluster={initial}", f"--initial-advertise-peer-urls={m.peer_url}", "--bump-revision=auto"))
+    cluster.start()
+    revision = status(path)["revision"] + 1000000000
+    hashes = [x["HashKV"] for x in json.loads(good("hashkv", run(KEDGECTL, f"--endpoints={ends}", "-w", "json", "endpoint", "hashkv")))]
+    expect("three members with one hash", len({(x["hash"], x["hash_revision"]) for x in hashes}) == 1, hashes)
+    expect("the bumped revision", hashes[0]["hash_revision"] == revision, hashes[0])
+    expect("nothing of the old cluster's members", len(json.loads(good("members", run(KEDGECTL, f"--endpoints={ends}", "-w", "json", "member", "list")))["members"]) == 3)
+    one = (KEDGECTL, f"--endpoints={members[0].endpoint}")
+    expect("the last put", good("get", run(*one, "get", "last", "--print-value-only")) == "one\n")
+    expect("old revisions are compacted", "has been compacted" in run(*one, "get", "last", f"--rev={revision - 1}")[2])
+    watch = begin(*one, "watch", "", "--prefix", f"--rev={revision}")
+    good("a put", run(*one, "put", "new", "1"))
+    expect("a watch from the bumped revision on begins with what comes next", watch.stdout.readline() == "PUT\n" and watch.stdout.readline() == "new\n")
+    watch.kill()
+    ended(watch)
+    other = (KEDGECTL, f"--endpoints={members[2].endpoint}")
+    got = json.loads(good("get from another", run(*other, "-w", "json", "get", "new")))["kvs"][0]
+    expect("the next revision", got["mod_revision"] == revision + 1, got)
+    lease = json.loads(good("leases", run(*other, "-w", "json", "lease", "list")))["leases"]
+    expect("the lease is there", len(lease) == 1, lease)
 
 
-def check_killed(folder, path):
+def test_killed(folder, path):
     """Whenever it ends, what has the final name is whole; and the next one works."""
     data, wal = os.path.join(folder, "killed"), os.path.join(folder, "killed-wal")
     arguments = ["snapshot", "restore", path, f"--data-dir={data}"]
@@ -83,16 +81,13 @@ def check_killed(folder, path):
     good("a restore to time", kedgeutl(*arguments))
     took, whole, rng = time.monotonic() - begun, status(os.path.join(data, "member/snap/db")), random.Random(5)
     shutil.rmtree(data)
-    made = 0
     for i in range(24):
         more = [f"--wal-dir={wal}"] if i % 2 else []
         p = begin(KEDGEUTL, *arguments, *more, stdout=None, stderr=subprocess.DEVNULL)
         time.sleep(rng.uniform(0, took * 0.8))
         p.send_signal(signal.SIGKILL)
         p.wait()
-        if os.path.exists(data):
-            made += 1
-        else:
+        if not os.path.exists(data):
             result = kedgeutl(*arguments, *more)
             expect(f"restore {i} after one that was killed", result[0] == 0, result)
         expect(f"restore {i} is whole", status(os.path.join(data, "member/snap/db"))["hash"] == whole["hash"])
@@ -101,10 +96,9 @@ def check_killed(folder, path):
         expect(f"restore {i} leaves nothing else", not os.path.exists(data + ".part") and not os.path.exists(wal + ".part"))
         shutil.rmtree(data)
         shutil.rmtree(wal, ignore_errors=True)
-    print(f"24 kills, {made} after the restore was done")
 
 
-def check_stopped_member(member, folder):
+def test_stopped_member(member, folder, path):
     """Tools on the directory of a member that is stopped."""
     store = os.path.join(member.data, "member/snap/db")
     expect("a db in use", "in use by another process" in kedgeutl("snapshot", "restore", store, f"--data-dir={folder}/x")[2])
@@ -139,10 +133,8 @@ def without_markers(segment):
     return kept
 
 
-def check_beside_etcdutl(folder, path):
-    if not is_there(ETCDUTL):
-        print("etcdutl is not here: not compared")
-        return
+@pytest.mark.etcd
+def test_beside_etcdutl(folder, path):
     cluster = ["--name=m2", "--initial-cluster=m1=http://127.0.0.1:1,m2=http://127.0.0.1:2", "--initial-advertise-peer-urls=http://127.0.0.1:2",
                "--initial-cluster-token=t"]
     for name, more in (("plain", []), ("bumped", ["--bump-revision=77", "--mark-compacted"])):
@@ -167,23 +159,11 @@ def check_beside_etcdutl(folder, path):
         expect(f"status as {form}", mine == other, (mine, other))
 
 
-def main():
-    with Member() as member:
-        path = os.path.join(member.folder, "snap.db")
-        member.start()
-        make_snapshot(member, path)
-        before = sorted(os.listdir(member.folder))
-        result = kedgeutl("snapshot", "restore", path, "--dry-run")
-        expect("a dry restore", result[0] == 0 and "can be restored" in result[1] and "--bump-revision=auto" in result[1], result)
-        expect("it leaves nothing", sorted(os.listdir(member.folder)) == before)
-        expect("the old spelling without flags", "snapshot" in good("help", run(KEDGECTL, "snapshot", "restore", path)))
-        expect("the old spelling of status", good("status", run(KEDGECTL, "snapshot", "status", path)) == good("status", kedgeutl("snapshot", "status", path)))
-        expect("bump without mark", kedgeutl("snapshot", "restore", path, "--bump-revision=5")[0] == 128)
-        check_three_members(member.folder, path)
-        check_killed(member.folder, path)
-        check_beside_etcdutl(member.folder, path)
-        check_stopped_member(member, member.folder)
-    tally.end()
-
-
-main()
+def test_dry_run_and_old_spellings(member, path):
+    before = sorted(os.listdir(member.folder))
+    result = kedgeutl("snapshot", "restore", path, "--dry-run")
+    expect("a dry restore", result[0] == 0 and "can be restored" in result[1] and "--bump-revision=auto" in result[1], result)
+    expect("it leaves nothing", sorted(os.listdir(member.folder)) == before)
+    expect("the old spelling without flags", "snapshot" in good("help", run(KEDGECTL, "snapshot", "restore", path)))
+    expect("the old spelling of status", good("status", run(KEDGECTL, "snapshot", "status", path)) == good("status", kedgeutl("snapshot", "status", path)))
+    expect("bump without mark", kedgeutl("snapshot", "restore", path, "--bump-revision=5")[0] == 128)

@@ -1,27 +1,28 @@
 """Every way to restore gives a cluster that works: each tool against what must hold afterward.
 
-Each tool gets one of the cases, and with KEDGE_TEST_ALL=1 all of them. `tests/interop/build.sh older` builds etcdutl 3.5 and 3.6."""
+CI runs the first case of each tool. `tests/interop/build.sh older` builds etcdutl 3.5 and 3.6."""
 
 import contextlib
 import json
-import os
 import re
 import shlex
 import shutil
 import time
 from pathlib import Path
 
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from harness import programs, tally
+from harness import programs
 from harness.clients import findings
 from harness.cluster import Cluster, Stubs
 from harness.log import Log
+from harness.member import Member
 from harness.ports import free_port
 from harness.programs import ETCDUTL, KEDGECTL, KEDGEUTL, OFFICIAL, ctl, said
 from harness.tally import check, check_equal, wait_for
 
-ALL = bool(os.environ.get("KEDGE_TEST_ALL"))
+FAST = "--heartbeat-interval=30", "--election-timeout=300"
 
 
 def succeed(program, *arguments):
@@ -34,43 +35,34 @@ def header(member):
     return json.loads(said(member, "get", "k", "--consistency=s", "-w", "json"))["header"]
 
 
-class Lost(Cluster):
+@pytest.fixture(scope="module")
+def original():
     """A stopped cluster that has had several terms. Its snapshot and its files have NOSPACE alarms, and a CORRUPT alarm for m3."""
+    cluster = Cluster(3, *FAST)
+    first = cluster.members[0]
+    cluster.snapshot = f"{first.folder}/snapshot.db"
+    cluster.start().raise_term()
+    wait_writable(first, "k")
+    said(first, "put", "marker", "intact value")
+    ids = [header(member)["member_id"] for member in cluster.members]
+    with Stubs(first) as stubs:
+        for alarm, member_id in [(pb.NOSPACE, ids[0]), (pb.NOSPACE, ids[1]), (pb.CORRUPT, ids[2])]:
+            stubs.maintenance.Alarm(pb.AlarmRequest(action=pb.AlarmRequest.ACTIVATE, alarm=alarm, memberID=member_id), timeout=60)
+    said(first, "snapshot", "save", cluster.snapshot)
+    check("CORRUPT" in said(cluster.members[2], "alarm", "list"), "m3 lacks its alarm")
+    cluster.seen = header(first)
+    cluster.kill()
+    return cluster
 
-    def __init__(self):
-        super().__init__(3, "--heartbeat-interval=30", "--election-timeout=300")
-        self.first = self.members[0]
-        self.snapshot = f"{self.first.folder}/snapshot.db"
-        self.seen = {}
 
-    def fill(self):
-        self.start().raise_term()
-        wait_writable(self.first, "k")
-        said(self.first, "put", "marker", "intact value")
-        ids = [header(member)["member_id"] for member in self.members]
-        with Stubs(self.first) as stubs:
-            for alarm, member_id in [(pb.NOSPACE, ids[0]), (pb.NOSPACE, ids[1]), (pb.CORRUPT, ids[2])]:
-                stubs.maintenance.Alarm(pb.AlarmRequest(action=pb.AlarmRequest.ACTIVATE, alarm=alarm, memberID=member_id), timeout=60)
-        said(self.first, "snapshot", "save", self.snapshot)
-        check("CORRUPT" in said(self.members[2], "alarm", "list"), "m3 lacks its alarm")
-        self.seen = header(self.first)
-        for member in self.members:
-            member.kill()
-        for member in self.members:
-            os.rename(member.data, f"{member.data}.lost")
-
-    @contextlib.contextmanager
-    def attempt(self):
-        """Every attempt starts with empty hosts and the original settings."""
-        settings = [(list(m.flags), m.peer_url, m.initial, m.state) for m in self.members]
-        try:
-            yield
-        finally:
-            for member, original in zip(self.members, settings, strict=True):
-                if member.running():
-                    member.kill()
-                member.flags, member.peer_url, member.initial, member.state = original
-                shutil.rmtree(member.data, ignore_errors=True)
+@pytest.fixture
+def lost(original):
+    """Empty hosts at the addresses of the original cluster."""
+    cluster = Cluster(members=[Member(*FAST, name=old.name, ports=(old.port, old.peer_port)) for old in original.members])
+    cluster.first, cluster.snapshot, cluster.seen = cluster.members[0], original.snapshot, original.seen
+    for member, old in zip(cluster.members, original.members, strict=True):
+        member.old_data = old.data
+    return cluster
 
 
 def wait_writable(member, key="new"):
@@ -78,7 +70,7 @@ def wait_writable(member, key="new"):
 
 
 def keep_files(member):
-    succeed("cp", "-a", "--sparse=always", f"{member.data}.lost", member.data)
+    succeed("cp", "-a", "--sparse=always", member.old_data, member.data)
 
 
 # --- the tools: each prepares some of the members, and returns those that form the new cluster ---
@@ -105,7 +97,7 @@ def force(_lost, members):
 def snapshot_restore(program, version=""):
     def tool(lost, members, *flags):
         if not programs.is_there(program) or version not in succeed(program, "version").out:
-            raise tally.Skipped(f"{program} {version} is not installed")
+            pytest.skip(f"{program} {version} is not installed")
         initial = ",".join(f"{member.name}={member.peer_url}" for member in members)
         for member in members:
             succeed(program, "snapshot", "restore", lost.snapshot, f"--data-dir={member.data}", f"--name={member.name}",
@@ -173,8 +165,16 @@ TABLE = {
     "etcdctl 3.4": (snapshot_restore("/usr/bin/etcdctl", "version: 3.4"), [new_member_ids, same_hosts, wrong_peer_url]),
     "etcdutl 3.7": (snapshot_restore(ETCDUTL), [same_hosts, new_member_ids, wrong_peer_url]),
 }
-if ALL:
-    TABLE |= {f"etcdutl 3.{minor}": (snapshot_restore(f"{OFFICIAL}/etcdutl3{minor}"), TABLE["etcdutl 3.7"][1]) for minor in (5, 6)}
+OLDER = {f"etcdutl 3.{minor}": (snapshot_restore(f"{OFFICIAL}/etcdutl3{minor}"), TABLE["etcdutl 3.7"][1]) for minor in (5, 6)}
+OWN_SUITE = pytest.mark.own_suite("the whole table is slow, and needs etcdutl 3.5 and 3.6")
+
+
+@pytest.mark.parametrize("tool, case", [
+    pytest.param(tool, case, id=f"{name}: {case.__name__}",
+                 marks=[pytest.mark.etcd] * name.startswith("etcdutl") + [OWN_SUITE] * (name in OLDER or case is not cases[0]))
+    for name, (tool, cases) in (TABLE | OLDER).items() for case in cases])
+def test_tool(lost, tool, case):
+    case(lost, tool)
 
 
 # --- mistakes ---
@@ -190,6 +190,7 @@ def test_a_corrupt_alarm_stays_until_every_voter_is_compared(lost):
     start_and_check([late])
 
 
+@pytest.mark.etcd
 def test_a_corrupt_alarm_stays_if_the_restored_members_differ(lost):
     *agreeing, wrong = TABLE["etcdutl 3.7"][0](lost, lost.members)
     db = Path(wrong.data, "member/snap/db")
@@ -234,15 +235,3 @@ def test_an_automatic_bump_stays_above_an_earlier_restore(lost):
     warning = succeed(KEDGEUTL, "snapshot", "restore", lost.snapshot, f"--data-dir={third.data}", f"--name={third.name}", "--bump-revision=auto",
                       f"--initial-cluster={third.initial}", f"--initial-advertise-peer-urls={third.peer_url}").errors
     check(int(re.search(r"every member with --bump-revision=(\d+)", warning)[1]) > seen, warning)
-
-
-with Lost() as cluster:
-    cluster.fill()
-    for name, (prepare, cases) in TABLE.items():
-        for case in cases if ALL else cases[:1]:
-            with cluster.attempt():
-                tally.scenario(case, cluster, prepare, name=f"{name}: {case.__name__}", state=cluster.last_words)
-    for test in tally.scenarios(globals()):
-        with cluster.attempt():
-            tally.scenario(test, cluster, state=cluster.last_words)
-tally.end()

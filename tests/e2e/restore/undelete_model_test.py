@@ -1,14 +1,17 @@
-# Only in make prove with the thread sanitizer: it takes minutes in that build.
 """kedgectl undelete against a model: random puts, deletes, range deletes, lease revocations and re-creations, on kedge and on
 etcd. UNDELETE_SEEDS="1 2 3" chooses the seeds."""
 
 import os
 import random
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
 from harness.clients.gateway import post, put
 from harness.subjects.undeleting import contents, delete, refused, report, server
-from harness.tally import check_equal
+from harness.tally import check, check_equal
+
+pytestmark = pytest.mark.slow("it takes minutes in that build", sanitizer="thread")
 
 NAMES = [b"a", b"a\0", b"a\0\0", b"a\n", b"a/1", b"a/2", b"a\xff", b"b", b"b/1", b"b/\xfe\x00", b"c c"]
 VALUES = [b"", b"\n", b"text\n", b"\0", b"two words"]
@@ -84,20 +87,15 @@ class Model:
         return len(missing)
 
 
-def test(member, seed):
-    model, restored = Model(member, seed), 0
+def runs(name, program, seeds, *marks):
+    return [pytest.param(program, int(seed), id=f"{name}-{seed}", marks=marks) for seed in os.environ.get("UNDELETE_SEEDS", seeds).split()]
+
+
+@pytest.mark.parametrize("program, seed", runs("kedge", programs.KEDGE, "1 2 3") + runs("etcd", programs.ETCD, "4", pytest.mark.etcd))
+def test_undelete_agrees_with_the_model(program, seed):
+    model, restored = Model(server(program=program), seed), 0
     for _ in range(15):
         for _ in range(model.random.randrange(20)):
             model.change()
         restored += model.undelete()
-    tally.check(restored > 0, "the seed restored nothing")
-
-
-for name, program in (("kedge", programs.KEDGE), ("etcd", programs.ETCD)):
-    if not programs.is_there(program):
-        tally.skip(f"{name} is not built")
-        continue
-    with server(program=program) as running:
-        for number in map(int, os.environ.get("UNDELETE_SEEDS", "1 2 3" if name == "kedge" else "4").split()):
-            tally.scenario(test, running, number, name=f"{name}, seed {number}")
-tally.end()
+    check(restored > 0, "the seed restored nothing")

@@ -1,8 +1,9 @@
 """kedgectl undelete --namespace on stored objects of our own. lost_namespace_test.py runs it with Kubernetes."""
 
-import time
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
 from harness.programs import said
 from harness.subjects import archive
 from harness.subjects.stored_objects import (
@@ -17,7 +18,9 @@ from harness.subjects.stored_objects import (
     store,
 )
 from harness.subjects.undeleting import compact, delete, refused, server, undelete
-from harness.tally import check, check_equal, wait_for
+from harness.tally import check, check_equal
+
+pytestmark = [pytest.mark.quick, pytest.mark.exposed]
 
 SHOP = "--namespace=shop"
 
@@ -76,27 +79,27 @@ def test_objects_are_chosen_and_cleaned():
     }
     others = {"example.com/tenants/tenant": custom("tenant"), "example.com/tenants/gone": custom("gone"),
               "example.com/shop/cluster-scoped": custom("cluster-scoped"), "configmaps/shop2/shop": custom("shop", "shop2")}
-    with server() as m:
-        fill(m, objects | others)
-        delete_namespace(m, objects)
-        backup = snapshot(m, "after")
-        store(m, "example.com/tenants/gone", custom("same-name-with-another-uid"))
-        last = store(m, "minions/leaving", envelope("v1", "Node", metadata("leaving", "", DELETION_TIMESTAMP)))
-        result = undelete(m, SHOP)
-        check_equal("the objects", names(result), ["shop", "top", "owned", "of-tenants", "of-shop", "hen", "egg"])
-        check_equal("the first three", documents(result.out)[:3], [
-            {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}},
-            {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "top", "namespace": "shop"}, "spec": {"n": 1}},
-            {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "owned", "namespace": "shop"}, "data": {"k": "owned"}}])
-        check_equal("only a living owner stays", owners(result), {"of-tenants": ["tenant"]})
-        check("2 that a controller creates again, 2 Events and Leases" in result.errors, result.errors)
-        check_equal("from a backup", undelete(m, SHOP, backup).out, result.out)
-        check_equal("nothing was written", archive.revision_of(m), last)
+    m = server()
+    fill(m, objects | others)
+    delete_namespace(m, objects)
+    backup = snapshot(m, "after")
+    store(m, "example.com/tenants/gone", custom("same-name-with-another-uid"))
+    last = store(m, "minions/leaving", envelope("v1", "Node", metadata("leaving", "", DELETION_TIMESTAMP)))
+    result = undelete(m, SHOP)
+    check_equal("the objects", names(result), ["shop", "top", "owned", "of-tenants", "of-shop", "hen", "egg"])
+    check_equal("the first three", documents(result.out)[:3], [
+        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}},
+        {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "top", "namespace": "shop"}, "spec": {"n": 1}},
+        {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "owned", "namespace": "shop"}, "data": {"k": "owned"}}])
+    check_equal("only a living owner stays", owners(result), {"of-tenants": ["tenant"]})
+    check("2 that a controller creates again, 2 Events and Leases" in result.errors, result.errors)
+    check_equal("from a backup", undelete(m, SHOP, backup).out, result.out)
+    check_equal("nothing was written", archive.revision_of(m), last)
 
-        m.stop()
-        alone = undelete(m, SHOP, backup, "--command-timeout=100ms", "--dial-timeout=100ms")
-        check_equal("without a cluster", (names(alone), owners(alone)), (names(result), {}))
-        check("cannot ask the cluster" in alone.errors, alone.errors)
+    m.stop()
+    alone = undelete(m, SHOP, backup, "--command-timeout=100ms", "--dial-timeout=100ms")
+    check_equal("without a cluster", (names(alone), owners(alone)), (names(result), {}))
+    check("cannot ask the cluster" in alone.errors, alone.errors)
 
 
 def test_objects_that_need_a_manual_step_are_named():
@@ -109,54 +112,52 @@ def test_objects_that_need_a_manual_step_are_named():
         "configmaps/shop/child": config_map("child", owner("top")),
         "configmaps/shop/grandchild": config_map("grandchild", owner("child")),
     }
-    with server() as m:
-        fill(m, objects)
-        delete_namespace(m, objects)
-        warnings = [line for line in undelete(m, SHOP).errors.splitlines() if line.startswith("Warning")]
-        named = [name for name in ("bound", "pending", "token", "default", "child", "grandchild") if any(f"/shop/{name}" in w for w in warnings)]
-        check_equal(f"the objects in {warnings}", named, ["bound", "token", "default", "child"])
+    m = server()
+    fill(m, objects)
+    delete_namespace(m, objects)
+    warnings = [line for line in undelete(m, SHOP).errors.splitlines() if line.startswith("Warning")]
+    named = [name for name in ("bound", "pending", "token", "default", "child", "grandchild") if any(f"/shop/{name}" in w for w in warnings)]
+    check_equal(f"the objects in {warnings}", named, ["bound", "token", "default", "child"])
 
 
 def test_the_point_in_time():
     objects = {"configmaps/shop/a": config_map("a"), "configmaps/shop/b": config_map("b")}
-    with server() as m:
-        refused(m, [SHOP], "no deletion", "--at")
-        last = fill(m, objects)
-        refused(m, [SHOP], "no deletion", "--at")
-        refused(m, ["--namespace=shoop", f"--revision={last}"], "did not exist", "Check the name")
-        before = snapshot(m, "before")
-        second = int(time.time()) + 1
-        wait_for("the next second", lambda: time.time() > second + 0.1)
-        terminated = delete_namespace(m, ["configmaps/shop/a"], finish=False)
-        stuck = undelete(m, SHOP)
-        check(names(stuck) == ["shop", "a", "b"] and "still terminating" in stuck.errors, stuck)
-        delete(m, b"/registry/configmaps/shop/b")
-        delete(m, b"/registry/namespaces/shop")
-        after = snapshot(m, "after")
-        at = time.strftime("--at=%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
-        for args in ([], [at], [before], [after]):
-            check_equal(f"with {args}", names(undelete(m, SHOP, *args)), ["shop", "a", "b"])
-        for source in ([], [after]):
-            check_equal("an earlier revision", names(undelete(m, SHOP, *source, f"--revision={last - 1}")), ["shop", "a"])
-            refused(m, [SHOP, *source, f"--revision={terminated + 1}"], "already being deleted", "--allow-incomplete")
-            left = undelete(m, SHOP, *source, f"--revision={terminated + 1}", "--allow-incomplete")
-            check_equal("what was left", names(left), ["shop", "b"])
-        refused(m, [SHOP, before, "--revision=999"], "999")
+    m = server()
+    refused(m, [SHOP], "no deletion", "--at")
+    last = fill(m, objects)
+    refused(m, [SHOP], "no deletion", "--at")
+    refused(m, ["--namespace=shoop", f"--revision={last}"], "did not exist", "Check the name")
+    before = snapshot(m, "before")
+    at = f"--at={archive.next_second()}"
+    terminated = delete_namespace(m, ["configmaps/shop/a"], finish=False)
+    stuck = undelete(m, SHOP)
+    check(names(stuck) == ["shop", "a", "b"] and "still terminating" in stuck.errors, stuck)
+    delete(m, b"/registry/configmaps/shop/b")
+    delete(m, b"/registry/namespaces/shop")
+    after = snapshot(m, "after")
+    for args in ([], [at], [before], [after]):
+        check_equal(f"with {args}", names(undelete(m, SHOP, *args)), ["shop", "a", "b"])
+    for source in ([], [after]):
+        check_equal("an earlier revision", names(undelete(m, SHOP, *source, f"--revision={last - 1}")), ["shop", "a"])
+        refused(m, [SHOP, *source, f"--revision={terminated + 1}"], "already being deleted", "--allow-incomplete")
+        left = undelete(m, SHOP, *source, f"--revision={terminated + 1}", "--allow-incomplete")
+        check_equal("what was left", names(left), ["shop", "b"])
+    refused(m, [SHOP, before, "--revision=999"], "999")
 
-        store(m, "namespaces/shop", namespace())
-        check_equal("after it was created again", names(undelete(m, SHOP)), ["shop", "a", "b"])
-        refused(m, [SHOP, snapshot(m, "again")], "created again", f"--revision {last}")
-        delete(m, b"/registry/namespaces/shop")
-        check_equal("the latest deletion", names(undelete(m, SHOP)), ["shop"])
+    store(m, "namespaces/shop", namespace())
+    check_equal("after it was created again", names(undelete(m, SHOP)), ["shop", "a", "b"])
+    refused(m, [SHOP, snapshot(m, "again")], "created again", f"--revision {last}")
+    delete(m, b"/registry/namespaces/shop")
+    check_equal("the latest deletion", names(undelete(m, SHOP)), ["shop"])
 
 
 def test_a_compacted_revision_is_not_replaced_by_a_later_one():
     objects = {"configmaps/shop/a": config_map("a")}
-    with server() as m:
-        fill(m, objects)
-        compact(m, delete_namespace(m, objects))
-        refused(m, [SHOP], "compacted", "--from", "--at")
-        refused(m, [SHOP, snapshot(m, "compacted")], "before its deletion", "--at")
+    m = server()
+    fill(m, objects)
+    compact(m, delete_namespace(m, objects))
+    refused(m, [SHOP], "compacted", "--from", "--at")
+    refused(m, [SHOP, snapshot(m, "compacted")], "before its deletion", "--at")
 
 
 def test_objects_that_cannot_be_decoded_are_listed():
@@ -166,25 +167,20 @@ def test_objects_that_cannot_be_decoded_are_listed():
         "configmaps/shop/child": config_map("child", owner("newer")),
         "pods/shop/newer-status": envelope("v1", "Pod", metadata("newer-status", "shop"), (3, message((999, 1)))),
     }
-    with server() as m:
-        fill(m, objects)
-        delete_namespace(m, objects)
-        result = undelete(m, SHOP)
-        check_equal("the objects", (names(result, 1), owners(result)), (["shop", "child", "newer-status"], {}))
-        for text in ("shop/encrypted is encrypted", "shop/newer has a field", "lacks 2 objects", "--allow-incomplete"):
-            check(text in result.errors, f"wanted {text!r}: {result.errors}")
-        check_equal("allowed", names(undelete(m, SHOP, "--allow-incomplete"), 1), ["shop", "newer", "newer-status"])
+    m = server()
+    fill(m, objects)
+    delete_namespace(m, objects)
+    result = undelete(m, SHOP)
+    check_equal("the objects", (names(result, 1), owners(result)), (["shop", "child", "newer-status"], {}))
+    for text in ("shop/encrypted is encrypted", "shop/newer has a field", "lacks 2 objects", "--allow-incomplete"):
+        check(text in result.errors, f"wanted {text!r}: {result.errors}")
+    check_equal("allowed", names(undelete(m, SHOP, "--allow-incomplete"), 1), ["shop", "newer", "newer-status"])
 
-        for args, text in ((["--namespace="], "lowercase"), (["--namespace=a/b"], "lowercase"), ([SHOP, "key"], "not both"),
-                           ([SHOP, "--prefix"], "not both"), ([SHOP, "--dry-run"], "only prints"), ([SHOP, "--force"], "only prints"),
-                           ([SHOP, "-w", "table"], "always prints JSON"), (["key", "--allow-incomplete"], "needs --from")):
-            refused(m, args, text)
-        with open("/dev/full", "w") as full:
-            process = programs.begin(programs.KEDGECTL, f"--endpoints={m.endpoint}", "undelete", SHOP, stdout=full)
-        result = programs.ended(process)
-        check(result.status == 1 and "cannot write" in result.errors, result)
-
-
-for test in tally.scenarios(globals()):
-    tally.scenario(test)
-tally.end()
+    for args, text in ((["--namespace="], "lowercase"), (["--namespace=a/b"], "lowercase"), ([SHOP, "key"], "not both"),
+                       ([SHOP, "--prefix"], "not both"), ([SHOP, "--dry-run"], "only prints"), ([SHOP, "--force"], "only prints"),
+                       ([SHOP, "-w", "table"], "always prints JSON"), (["key", "--allow-incomplete"], "needs --from")):
+        refused(m, args, text)
+    with open("/dev/full", "w") as full:
+        process = programs.begin(programs.KEDGECTL, f"--endpoints={m.endpoint}", "undelete", SHOP, stdout=full)
+    result = programs.ended(process)
+    check(result.status == 1 and "cannot write" in result.errors, result)

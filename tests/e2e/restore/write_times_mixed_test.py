@@ -1,14 +1,18 @@
 """Times of writes in a cluster with etcd, whose proposals carry none: a member that missed the writes refuses."""
 
-from harness import programs, tally
+import pytest
+
+from harness import programs
+from harness.cluster import Cluster
 from harness.programs import kedgectl, said
 from harness.subjects.archive import next_second
-from harness.subjects.lineages import check_fails, run_scenarios, state_of
+from harness.subjects.lineages import check_fails, state_of
 from harness.tally import check, check_equal, wait_for
 
 
+@pytest.mark.etcd
 def test_a_member_that_missed_writes_of_etcd_refuses_their_time(site):
-    cluster = site.cluster()
+    cluster = Cluster(3)
     kedge, etcd = cluster.members[:2]
     kedge.flags += [f"--backup-dir={site.backups}", "--backup-log=1h"]
     for member in cluster.members[1:]:
@@ -32,8 +36,3 @@ def test_a_member_that_missed_writes_of_etcd_refuses_their_time(site):
     kedge.stop()
     check_fails(site.restored(f"--at={at}"), "did not know their times")
     check_equal("the latest state", site.restored(), state)
-
-
-if not programs.is_there(programs.ETCD):
-    tally.skip_all("no official etcd here")
-run_scenarios(tally.scenarios(globals()))

@@ -25,7 +25,7 @@ def revision_of(member):
 def next_second():
     """Waits for the start of a second, and returns it."""
     second = int(time.time()) + 1
-    wait_for("the next second", lambda: time.time() >= second)
+    wait_for("the next second", lambda: time.time() > second + 0.1)
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
 
 

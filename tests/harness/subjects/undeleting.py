@@ -1,9 +1,7 @@
 """What the tests of kedgectl undelete share: binary keys through the JSON gateway, and the command's JSON report."""
 
 import base64
-import contextlib
 import json
-from collections.abc import Iterator
 from typing import Any
 
 from harness import programs
@@ -12,10 +10,8 @@ from harness.member import Member
 from harness.tally import check
 
 
-@contextlib.contextmanager
-def server(*flags: str, program: str | None = None) -> Iterator[Member]:
-    with Member("--unsafe-no-fsync", *flags, program=program) as member:
-        yield member.start()
+def server(*flags: str, program: str | None = None) -> Member:
+    return Member("--unsafe-no-fsync", *flags, program=program).start()
 
 
 def span(prefix: bytes) -> dict[str, str]:
