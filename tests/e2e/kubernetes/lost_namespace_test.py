@@ -65,6 +65,7 @@ def bring_back(plane, place, moment):
     done = subprocess.run(f"{objects} | {kubectl(plane, 'create -f -')}", shell=True, capture_output=True, text=True, check=False)
     equal("created again", (done.returncode, done.stdout.count(" created")), (0, 50))
     past.stop()
+    opened.process.may_exit(0)
     opened.stop()
 
 
