@@ -122,12 +122,12 @@ static uint64_t new_run(struct backup_coordinator *lead)
 
 /* --- the survey: polling all members before a backup is assigned -------------------------------------------------- */
 
-static size_t ask_all(struct backup_coordinator *lead, struct backup_order *orders)
+static size_t ask_all(struct backup_coordinator *lead, uint64_t now_ms, struct backup_order *orders)
 {
     size_t n = 0;
     for (size_t i = 0; i < lead->count; i++) {
         struct backup_peer *peer = &lead->peers[i];
-        if (!peer->heard && !peer->asked && (peer->reached || peer->self)) {
+        if (!peer->heard && !peer->asked && now_ms >= peer->retry_ms && (peer->reached || peer->self)) {
             orders[n++] = order_to(lead, peer, BACKUP_ASK);
         }
     }
@@ -196,7 +196,7 @@ static size_t survey_turn(struct backup_coordinator *lead, const struct backup_c
                           struct backup_order *orders)
 {
     if (!is_surveyed(lead, facts->now_ms)) {
-        return ask_all(lead, orders);
+        return ask_all(lead, facts->now_ms, orders);
     }
     lead->surveyed = true;
     if (lead->slot_s == 0) {
@@ -279,7 +279,7 @@ static size_t idle_turn(struct backup_coordinator *lead, const struct backup_coo
     int64_t slot_s = due_s(lead, facts->wall_s);
     if (slot_s > 0) {
         survey(lead, slot_s, facts->now_ms);
-        return ask_all(lead, orders);
+        return ask_all(lead, facts->now_ms, orders);
     }
     size_t n = 0;
     for (size_t i = 0; i < lead->count; i++) {
@@ -360,6 +360,7 @@ void backup_coordinator_on_response(struct backup_coordinator *lead, uint64_t fr
     }
     peer->asked = false;
     if (!report->known) {
+        peer->retry_ms = now_ms + FIRST_POLL_MS; /* an etcd member refuses every poll at once */
         return;
     }
     peer->heard = true;

@@ -41,13 +41,14 @@ struct backup_peer {
     bool self, voter, reached;
 
     /* private */
-    bool asked;     /* a poll is in flight */
-    bool heard;     /* it has responded since the survey (a poll of all members) started */
-    bool clear;     /* it told this leader that it is idle, and has had no order since */
-    bool able;      /* it can take a backup, according to its last response */
-    bool tried;     /* it was already assigned the current slot */
-    bool notify;    /* it must be notified of the last completed slot */
-    uint64_t at_ms; /* when it last got an order to start, or reported a running backup */
+    bool asked;        /* a poll is in flight */
+    bool heard;        /* it has responded since the survey (a poll of all members) started */
+    bool clear;        /* it told this leader that it is idle, and has had no order since */
+    bool able;         /* it can take a backup, according to its last response */
+    bool tried;        /* it was already assigned the current slot */
+    bool notify;       /* it must be notified of the last completed slot */
+    uint64_t at_ms;    /* when it last got an order to start, or reported a running backup */
+    uint64_t retry_ms; /* the earliest time to repeat a poll that failed */
 };
 
 enum backup_order_kind { BACKUP_ASK, BACKUP_BEGIN };

@@ -403,6 +403,17 @@ static void test_members_of_etcd_are_left_out(void **state)
     assert_int_not_equal(bed.members[2].finished, 0);
 }
 
+static void test_a_peer_that_refuses_a_poll_is_not_flooded(void **state)
+{
+    (void)state;
+    struct bed bed;
+    bed_open(&bed, "1m");
+    bed.members[1].etcd = true;
+    bed.delay_ms = 1;
+    run(&bed, 2000);
+    assert_in_range(bed.members[0].lead.orders, 10, 25);
+}
+
 static void test_a_clock_that_was_ahead_stops_nothing_once_it_is_right(void **state)
 {
     (void)state;
@@ -495,6 +506,7 @@ int main(void)
         cmocka_unit_test(test_a_cluster_that_begins_waits_for_the_next_slot),
         cmocka_unit_test(test_who_wants_one_now_is_refused_while_another_is_at_it),
         cmocka_unit_test(test_members_of_etcd_are_left_out),
+        cmocka_unit_test(test_a_peer_that_refuses_a_poll_is_not_flooded),
         cmocka_unit_test(test_a_clock_that_was_ahead_stops_nothing_once_it_is_right),
         cmocka_unit_test(test_a_clock_that_is_put_back_a_little_repeats_no_slot),
         cmocka_unit_test(test_never_two_whatever_is_lost_and_whoever_dies),
