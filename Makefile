@@ -86,6 +86,8 @@ PROGRAMS := $(addprefix $(BIN)/,$(NAMES))
 SIM_BIN  := $(BIN)/kedge-sim
 # T=kv or T=kv/apply runs only those tests. Without T, all run that have not opted out (tests/runners/select-tests).
 UNIT_RUN := $(if $(T),$(filter $(patsubst %,tests/unit/%%,$(T)),$(UNIT_C)),$(shell tests/runners/select-tests '$(SANITIZE)' $(UNIT_C)))
+# The tests of the peer transport wait longest for timers, so they start first.
+UNIT_RUN := $(filter tests/unit/raft/peer/%,$(UNIT_RUN)) $(filter-out tests/unit/raft/peer/%,$(UNIT_RUN))
 UNIT_BIN := $(UNIT_RUN:%.c=$(B)/%)
 FUZZ_BIN := $(patsubst %.c,$(B)/%,$(if $(T),$(filter $(patsubst %,tests/fuzz/%%,$(T)),$(FUZZ_C)),$(FUZZ_C)))
 LOAD_C    := $(sort $(wildcard tests/bench/load/*.c))
