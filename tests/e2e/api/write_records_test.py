@@ -21,6 +21,7 @@ from harness.cluster import Cluster, Stubs
 from harness.programs import said
 from harness.tally import check, check_equal, wait_for
 
+FIRST_SEED = int(os.environ.get("KEDGE_TEST_SEED", "3"))
 TIMEOUT = 60
 QUIET = "/registry/leases/"
 QUOTAS = {"/q/": 6, "/q/a/": 3}
@@ -320,7 +321,7 @@ def check_audit(sequence, changes, cluster, strict):
 
 
 @pytest.mark.parametrize("seed", [pytest.param(1, marks=pytest.mark.quick), 2,
-                                  *(pytest.param(n, marks=pytest.mark.slow("more of the same")) for n in range(3, 25))])
+                                  *(pytest.param(n, marks=pytest.mark.slow("more of the same")) for n in range(FIRST_SEED, FIRST_SEED + 24))])
 def test_sequence(seed):
     strict, members = seed % 2 == 1, 3 if seed % 3 == 0 else 1
     flags = ["--bcrypt-cost=4", *["--audit-strict"] * strict, *["--election-timeout=500", "--heartbeat-interval=50"] * (members == 1)]
