@@ -2,6 +2,7 @@
 compaction and status."""
 
 import threading
+import time
 
 import etcd3
 import pytest
@@ -38,8 +39,9 @@ def test_a_session(member):
     lease = client.lease(100)
     client.put("leased", "v", lease=lease)
     equal("lease keys", list(lease.keys), [b"leased"])
+    renewed = time.monotonic()
     equal("keepalive", list(lease.refresh())[0].TTL, 100)
-    equal("ttl", 98 <= lease.remaining_ttl <= 100, True)
+    equal("ttl", 100 >= lease.remaining_ttl >= 98 - (time.monotonic() - renewed), True)
     lease.revoke()
     equal("revoked", client.get("leased")[0], None)
 

@@ -217,14 +217,14 @@ def test_signed_tokens_must_say_who_and_when():
     """PR15676: one without a user or a revision ended etcd; PR21993: one that could not be read stood in the log."""
     member = prepare(Member(token_flag("jwt", "2562047h"), "--bcrypt-cost=4", "--log-level=debug").start())
     with Caller(member) as c:
-            whole = {"username": "reader", "revision": revision(member), "exp": int(time.time()) + 60}
-            partial = [{k: v for k, v in whole.items() if k != left_out} for left_out in ("username", "revision")]
-            for token, wanted in [(signed(whole), None), *((signed(claims), True) for claims in partial),
-                                  ("no-token-at-all", True), ("a.b.c", True)]:  # fmt: skip
-                c.metadata = [("token", token)]
-                refusal = c.refusal(c.stubs.kv.Range, pb.RangeRequest(key=b"k"))
-                check_equal(token, refusal and refusal[0], wanted and grpc.StatusCode.UNAUTHENTICATED)
-                check(token not in member.output(100000), "the log has the token")
+        whole = {"username": "reader", "revision": revision(member), "exp": int(time.time()) + 60}
+        partial = [{k: v for k, v in whole.items() if k != left_out} for left_out in ("username", "revision")]
+        for token, wanted in [(signed(whole), None), *((signed(claims), True) for claims in partial),
+                              ("no-token-at-all", True), ("a.b.c", True)]:  # fmt: skip
+            c.metadata = [("token", token)]
+            refusal = c.refusal(c.stubs.kv.Range, pb.RangeRequest(key=b"k"))
+            check_equal(token, refusal and refusal[0], wanted and grpc.StatusCode.UNAUTHENTICATED)
+            check(token not in member.output(100000), "the log has the token")
 
 
 def test_members_are_not_followed_elsewhere(stack):

@@ -177,10 +177,10 @@ def test_who_was_away_is_brought_up_to_date(cluster):
 def test_no_quorum_no_answer(cluster):
     """One member alone serves what is serializable, and neither writes nor linearizable reads."""
     kept, *others = cluster.members
-    for other in others:
-        other.kill()
     with Stubs(kept) as s:
-        s.kv.Range(pb.RangeRequest(key=b"all/0", serializable=True), timeout=10)
+        s.put(b"all/0")
+        cluster.kill(*others)
+        check(s.kv.Range(pb.RangeRequest(key=b"all/0", serializable=True), timeout=10).kvs, "a serializable read found nothing")
         for call in (lambda: s.kv.Range(pb.RangeRequest(key=b"all/0"), timeout=3),
                      lambda: s.kv.Put(pb.PutRequest(key=b"alone"), timeout=3)):
             try:

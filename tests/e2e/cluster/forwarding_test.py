@@ -70,6 +70,8 @@ def test_every_kind_of_call_is_served(cluster):
         check("has moved" in watch.details(), "the watch did not return after the recovery")
         check_equal("the server after the recovery", s.kv.Put(pb.PutRequest(key=b"k")).header.member_id, own)
     wait_for("the end of the forwarding", lambda: "stopped forwarding" in member.output(100))
+    with broken(member):  # a later fault is handled like the first
+        put(member, b"k")
 
 
 def check_gateway(member, leader, lease, revision):

@@ -277,6 +277,8 @@ def test_who_does_not_fit_cannot_join(cluster):
     begin(f"x={joining.peer_url},{joining.name}={joining.peer_url}", "has duplicate url")
     begin(f"{joining.name}=http://127.0.0.1:1,{joining.name}={joining.peer_url}", "give it a --name of its own")
     identity = add(cluster, joining, learner=True)
+    for member in cluster.members:  # it may ask any of them, so each must have applied the addition
+        eventually(member, "cluster/member/list", {"linearizable": True})
     begin(f"{others},{joining.name}=http://127.0.0.1:1", "PeerURLs: no match found for existing member")
     remove(cluster, identity)
 

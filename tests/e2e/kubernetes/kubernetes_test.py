@@ -181,6 +181,7 @@ def test_revisions_go_on_far_above_those_before_a_restore(c):
         after = int(c.ctl(member, "get", "kept", "-w", "fields").split('"Revision" : ')[1].split()[0])
         assert after > before + 100_000_000, (before, after)
     assert "compacted" in c.sh(f"kubectl exec kedge-0 -- kedgectl get kept --rev {before}", good=False)
+    assert c.saved("after-the-restore").endswith(f"-r{after}.db")
 
 
 @pytest.mark.quick
@@ -288,6 +289,10 @@ def test_a_restore_done_twice_is_done_once(c):
         assert all("must not be empty" in log for log in c.restore(file, token, good=False))
     c.start_members()
     assert c.ctl(1, "get", "after", "--print-value-only") == "restore\n"
+    c.stop_members()
+    c.restore(good, "a-new-token")
+    c.start_members()
+    assert c.ctl(1, "get", "", "--prefix") == "kept\nyes\n"
 
 
 def test_a_restore_that_was_cut_off_goes_through_the_next_time(c):

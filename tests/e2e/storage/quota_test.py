@@ -61,6 +61,8 @@ def test_after_a_compaction_the_alarm_ends_by_itself(cluster):
 
 def test_without_room_the_alarm_stays(cluster):
     leader = cluster.leader()
+    said(leader, "compact", fill(leader))  # an alarm that has ended by itself must not end the next one
+    wait_for("a write", lambda: put(leader).status == 0)
     fill(leader)
     time.sleep(5)
     check("NOSPACE" in said(leader, "alarm", "list"), "it is gone")

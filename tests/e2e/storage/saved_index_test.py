@@ -67,6 +67,9 @@ def stopped(member):
 def test_it_is_used(member):
     stopped(member)
     restarted(member)
+    die(member, "a004")
+    stopped(member)
+    restarted(member)
 
 
 def test_a_store_that_went_on_without_it(member):
