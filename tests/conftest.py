@@ -56,8 +56,12 @@ def pytest_runtest_setup(item):
 
 
 @pytest.fixture(scope="module", autouse=True)
-def file_scope():
+def file_scope(request):
     with scope.Scope() as stack:
+        # urllib, gRPC and curl send even requests for loopback to the user's proxy. The other tests may need it for downloads.
+        if request.path.parent.parent.name == "e2e" and not request.node.get_closest_marker("own_suite"):
+            for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+                del os.environ[name]
         os.chdir(programs.ROOT)
         random.seed(1)
         stack.callback(gc.collect)  # closes forgotten gRPC channels, which would reconnect to another test's ports
