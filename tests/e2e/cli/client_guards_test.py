@@ -106,6 +106,7 @@ def test_credentials_stay_on_tls(directory, stack):
             check("Authenticate" not in call.method and "token" not in dict(call.invocation_metadata), call)
 
 
+@pytest.mark.usefixtures("store")  # an S3 URL that is wrongly accepted must not lead to AWS
 def test_no_secret_is_printed(directory):
     nowhere = f"127.0.0.1:{free_port()}"
     data = os.path.join(directory, "data")

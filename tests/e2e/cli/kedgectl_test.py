@@ -10,6 +10,7 @@ import time
 import pytest
 
 from harness import programs
+from harness.ports import free_port
 from harness.programs import ETCDCTL, KEDGECTL, Running, is_there
 from harness.tally import check, check_equal, wait_for
 
@@ -30,7 +31,7 @@ get k1 --max-recv-bytes=100 --max-request-bytes=200|get k1 --limit 1_0|get k1 --
 """.replace("\n", "|").strip("|").split("|")
 # Those that never get as far as an output format.
 TWIN_REFUSALS = """
-make-mirror|make-mirror a b|make-mirror a:1 --dest-prefix=x --no-dest-prefix|make-m a:1 -w yaml|check perf --load zz
+make-mirror|make-mirror {end} {end}|make-mirror {end} --dest-prefix=x --no-dest-prefix|make-m {end} -w yaml|check perf --load zz
 check datascale --load zz|check pe --load zz|completion|completion tcsh|completion bash zsh|help nosuch|help x y|get k1 --cert=
 get k1 --key=|get k1 --cacert=|get k1 --debug=x|user --nosuch|--nosuch|-w|e|en heal -w yaml|l|mem li|ch perf --load y|nosuch --help|--nosuch x get
 """.replace("\n", "|").strip("|").split("|")
@@ -163,13 +164,13 @@ def test_a_lease_is_given_up_when_nobody_answers_for_its_time(member):
 
 
 def test_no_server_is_told_in_time(member):
-    start = time.monotonic()
-    dead = run(KEDGECTL, "--endpoints=127.0.0.1:1", "--command-timeout=1s", "get", "a")
+    closed, start = f"127.0.0.1:{free_port()}", time.monotonic()
+    dead = run(KEDGECTL, f"--endpoints={closed}", "--command-timeout=1s", "get", "a")
     took = time.monotonic() - start
-    why = b"No connection: dial tcp 127.0.0.1:1: connect: connection refused\n"
+    why = f"No connection: dial tcp {closed}: connect: connection refused\n".encode()
     good = dead.status == 1 and dead.errors == why + b"Error: context deadline exceeded\n" and took <= 5
     check(good, f"{dead.status} {dead.errors} after {took:.1f} s")
-    check_output(run(KEDGECTL, f"--endpoints=127.0.0.1:1,{member.endpoint}", "get", "none"), "")
+    check_output(run(KEDGECTL, f"--endpoints={closed},{member.endpoint}", "get", "none"), "")
 
 
 @pytest.mark.quick
@@ -222,7 +223,7 @@ def test_prints_what_etcdctl_prints(member):
         for output in FORMATS if "-w" not in args else ["simple"]:
             compare(member, [*args, "-w", output] if "-w" not in args else args, None, differences)
     for case in TWIN_REFUSALS:
-        compare(member, case.split(), None, differences)
+        compare(member, case.format(end=f"127.0.0.1:{free_port()}").split(), None, differences)
     for text in TWIN_TXNS:
         for output in FORMATS:
             compare(member, ["txn", "-w", output], text.encode(), differences)
@@ -245,13 +246,14 @@ def test_endpoints_may_be_quoted_and_there_may_be_none(member):
 
 def variable_cases():
     """Each variable of a flag of all commands, with a value that is not its default, and how --debug shows it."""
-    values = {"string": "x", "bool": None, "duration": "3s", "int": "4000000", "stringSlice": "127.0.0.1:1,127.0.0.1:2"}
+    values = {"string": "x", "bool": None, "duration": "3s", "int": "4000000", "stringSlice": f"127.0.0.1:{free_port()},127.0.0.1:{free_port()}"}
     with open("tests/data/etcd/etcdctl.tsv") as table:
         rows = [dict(zip(HEAD, line.rstrip("\n").split("\t"))) for line in table]
     for row in rows:
         if row["env"].startswith("ETCDCTL_") and row["kind"] == "global_flag":
             value = values[row["type"]] or {"true": "false", "false": "true"}[row["default"]]
-            value = "json" if row["name"] == "write-out" else value
+            # The resolver rejects an empty label without asking a name server.
+            value = {"write-out": "json", "discovery-srv": "x..invalid"}.get(row["name"], value)
             yield row["env"], value, f"[{value}]" if row["type"] == "stringSlice" else value
 
 

@@ -235,11 +235,11 @@ def test_a_history_that_is_gone_is_made_good_for(source, destination, flags):
 def test_what_cannot_be_is_refused(source, destination):
     cases = [
         (["make-mirror"], 128, "make-mirror takes one destination argument"),
-        (["make-mirror", "a:1", "b:1"], 128, "make-mirror takes one destination argument"),
-        (["make-mirror", "a:1", "--dest-prefix=a", "--no-dest-prefix"], 128,
+        (["make-mirror", destination.endpoint, source.endpoint], 128, "make-mirror takes one destination argument"),
+        (["make-mirror", destination.endpoint, "--dest-prefix=a", "--no-dest-prefix"], 128,
          "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one"),
-        (["make-mirror", "a:1", "--delete", "--rev=3"], 128, "choose one"),
-        (["make-mirror", "https://a:1", "--dest-cert=c"], 128, "--dest-cert and --dest-key must be given together"),
+        (["make-mirror", destination.endpoint, "--delete", "--rev=3"], 128, "choose one"),
+        (["make-mirror", f"https://{destination.endpoint}", "--dest-cert=c"], 128, "--dest-cert and --dest-key must be given together"),
         (["make-mirror", destination.endpoint, "--max-txn-ops=-1"], 1, 'parsing "-1": invalid syntax'),
     ]  # fmt: skip
     for args, status, text in cases:

@@ -203,6 +203,8 @@ def test_a_corrupt_alarm_stays_if_the_restored_members_differ(lost):
     check("CORRUPT" in said(lost.first, "alarm", "list"), "the alarm is gone")
 
 
+@pytest.mark.root
+@pytest.mark.isolated  # it connects to the default peer URL, where a real member may listen
 def test_the_advice_unites_members_that_were_restored_without_flags(lost):
     kept, other = members = lost.members[:2]
     for member in members:
