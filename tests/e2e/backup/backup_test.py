@@ -11,6 +11,7 @@ from harness.clients.metrics_page import metric
 from harness.member import Member
 from harness.programs import kedgectl, kedgeutl
 from harness.subjects.backup import backups, check_file, put_some, refused_start
+from harness.subjects.bucket_errors import now
 from harness.subjects.lineages import corrupt
 from harness.tally import expect, wait
 
@@ -87,9 +88,8 @@ def test_a_missing_target(folder):
     expect("and logged", "No such file or directory" in member.output(100), member.output())
     expect("the folder is not made", not os.path.exists(target))
     expect("it serves", kedgectl("put", "a", "b", endpoints=member.endpoint)[0] == 0)
-    code, out, errors = kedgectl("backup", "now", endpoints=member.endpoint)
-    expect("now fails", code == 1 and ("No such file" in errors or "taking a backup" in errors
-                                       or "at a backup" in errors), out + errors)
+    code, out, errors = now(member)
+    expect("now fails", code == 1 and ("No such file" in errors or "taking a backup" in errors), out + errors)
     os.mkdir(target)
     wait("it recovers", lambda: len(backups(target)) > 0)
 

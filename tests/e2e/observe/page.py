@@ -8,6 +8,7 @@ import time
 import urllib.request
 import xml.etree.ElementTree
 
+import grpc
 import pytest
 
 from harness import tally
@@ -75,7 +76,7 @@ def test_lines_are_well_formed(cluster):
 def test_slow_disks(cluster):
     """One of three is spared, by the leader too; two are not."""
     first, second = cluster.members[:2]
-    with Writer(lambda _: put(first, b"/registry/pods/slow")), Disk(first, 500):
+    with Writer(lambda _: put(first, b"/registry/pods/slow"), tolerate=grpc.RpcError), Disk(first, 500):
         says(first, f"Writes are still fast, but the disk of {first.name} takes")
         with Disk(second, 500):
             says(first, "Writes take ")

@@ -70,8 +70,8 @@ def test_each_revision(member, backup, folder, compacted, last):
 
 
 def opened(backup, port, temporary, *args, **variables):
-    return subprocess.Popen([programs.KEDGEUTL, "open", backup, f"--listen=127.0.0.1:{port}", *args], text=True,
-                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=programs.environment(TMPDIR=temporary, **variables))
+    return programs.begin(programs.KEDGEUTL, "open", backup, f"--listen=127.0.0.1:{port}", *args,
+                          env=programs.environment(TMPDIR=temporary, **variables))
 
 
 def web_pages_are_refused(here):
