@@ -209,5 +209,6 @@ def test_a_lost_disk_is_replaced_through_a_learner(cluster):
     cluster.change("promote", identity)
     joining.wait_ready()
     cluster.same_hash()
-    left = [name for name in os.listdir(os.path.join(joining.data, "member", "snap")) if "tmp" in name]
+    names = os.listdir(os.path.join(joining.data, "member", "snap"))
+    left = [name for name in names if "tmp" in name and not name.endswith(".snap")]  # a checkpoint may be in progress
     check(not left, f"left of the transfer: {left}")
