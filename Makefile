@@ -234,6 +234,7 @@ check-rest: ## what make check leaves out: the other end-to-end tests and simula
 
 .PHONY: unit
 unit: $(UNIT_BIN) ## unit tests (cmocka); T="kv/apply base": only those whose path starts so; CASE=word: only matching cases
+	$(foreach start,$(T),$(if $(filter tests/unit/$(start)%,$(UNIT_C)),,$(error no path in tests/unit starts with $(start))))
 	@tests/runners/run-unit $(UNIT_BIN)
 
 .PHONY: unit-programs test-programs
@@ -244,7 +245,8 @@ test-programs: $(UNIT_BIN) $(SIM_BIN)
 e2e_alias = $(patsubst backup_hang,hang,$(patsubst status_page,page,$(1:etcdctl34_cluster=etcdctl34)))
 e2e_path = $(or $(wildcard tests/e2e/*/$(1)_test.py tests/e2e/*/$(call e2e_alias,$(1)).py),$(wildcard tests/e2e/$(1)), \
     $(error tests/e2e has no test or directory named $(1)))
-E2E_PATHS = $(or $(foreach name,$(filter-out -%,$(E2E)),$(call e2e_path,$(name))),tests/e2e)
+E2E_NAMED = $(or $(foreach name,$(filter-out -%,$(E2E)),$(call e2e_path,$(name))),tests/e2e)
+E2E_PATHS = $(or $(filter-out $(E2E_IGNORED),$(E2E_NAMED)),$(error E2E leaves out every test that it names))
 E2E_IGNORED = $(foreach name,$(filter -%,$(E2E)),$(call e2e_path,$(name:-%=%)))
 # The tests mostly wait for elections and timers, so three files run per core.
 E2E_JOBS = -n $(or $(KEDGE_TEST_JOBS),$$((3 * $$(nproc)))) $(if $(filter-out %.py,$(E2E_PATHS)),,--maxprocesses=$(words $(E2E_PATHS)))

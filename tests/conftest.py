@@ -5,6 +5,7 @@ import gc
 import os
 import random
 import re
+import signal
 import sys
 import threading
 
@@ -19,16 +20,24 @@ ISOLATE = ["unshare", "--net", "--mount", "sh", "-c", 'ip link set lo up && KEDG
 def pytest_sessionstart():
     if not os.access(programs.KEDGE, os.X_OK):
         raise pytest.UsageError(f"{programs.KEDGE} does not exist; run make first")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the fixtures stop their servers
 
 
-def is_slow(item):
+def pytest_keyboard_interrupt():
+    for process in list(processes.unverified):
+        if isinstance(process, processes.Server):
+            process.may_exit(-signal.SIGINT, -signal.SIGTERM)  # the whole process group may have got the signal
+
+
+def is_left_out(item):
     builds = {None: True, "any": programs.has_sanitizer(), "thread": programs.has_thread_sanitizer()}
-    return item.get_closest_marker("own_suite") or any(builds[mark.kwargs.get("sanitizer")] for mark in item.iter_markers("slow"))
+    slow = any(builds[mark.kwargs.get("sanitizer")] for mark in item.iter_markers("slow"))
+    return item.get_closest_marker("own_suite") or (slow and not item.config.option.keyword)
 
 
 def pytest_collection_modifyitems(session, config, items):
-    if not os.environ.get("KEDGE_TEST_ALL") and not config.option.keyword:
-        slow = [item for item in items if is_slow(item) and not session.isinitpath(item.path)]
+    if not os.environ.get("KEDGE_TEST_ALL"):
+        slow = [item for item in items if is_left_out(item) and not session.isinitpath(item.path)]
         config.hook.pytest_deselected(items=slow)
         items[:] = [item for item in items if item not in slow]
 
@@ -36,7 +45,11 @@ def pytest_collection_modifyitems(session, config, items):
 def run_isolated(item):
     if programs.run(*ISOLATE, "true").status != 0:
         pytest.skip("no network namespaces here")
-    result = programs.run(*ISOLATE, sys.executable, "-m", "pytest", "-q", f"{item.path}::{item.name}", env=None, timeout=None)
+    with programs.begin(*ISOLATE, sys.executable, "-m", "pytest", "-q", f"{item.path}::{item.name}", env=None) as process:
+        try:
+            result = programs.ended(process, None)
+        finally:
+            process.terminate()  # unlike SIGKILL, this lets it stop its servers
     if result.status == pytest.ExitCode.NO_TESTS_COLLECTED and (skip := re.search(r"SKIPPED .*?: (.*)", result.out)):
         pytest.skip(skip[1])
     if result.status != 0:
@@ -98,7 +111,8 @@ def pytest_runtest_protocol(item):
 
     processes.last_lines.clear()
     mark, option = item.get_closest_marker("timeout"), item.config.option.timeout
-    seconds = float(mark.args[0] if mark else item.config.getini("timeout") if option is None else option)
+    limits = [*mark.args[:1], mark.kwargs.get("timeout")] if mark else []
+    seconds = float(next(limit for limit in (*limits, option, item.config.getini("timeout")) if limit is not None))
     timer = threading.Timer(1.2 * seconds + 3, abort)
     if seconds and not item.config.option.usepdb:
         timer.start()
@@ -125,8 +139,10 @@ def pytest_runtest_makereport(item):
 
 def pytest_sessionfinish(session):
     """A run in which everything was skipped has shown nothing."""
-    config = session.config
-    if session.exitstatus == pytest.ExitCode.OK and not hasattr(config, "workerinput"):
-        stats = config.pluginmanager.getplugin("terminalreporter").stats
-        if stats.get("skipped") and not stats.get("passed") and not config.option.collectonly:
-            session.exitstatus = pytest.ExitCode.NO_TESTS_COLLECTED
+    config, empty = session.config, pytest.ExitCode.NO_TESTS_COLLECTED
+    if not hasattr(config, "workerinput") and not config.option.collectonly:
+        terminal = config.pluginmanager.getplugin("terminalreporter")
+        if session.exitstatus == pytest.ExitCode.OK and terminal.stats.get("skipped") and not terminal.stats.get("passed"):
+            session.exitstatus = empty
+        if session.exitstatus == empty:
+            terminal.write_line("\nThis run fails because no test passed. Check the selection, and the reasons for any skips.")

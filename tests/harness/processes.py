@@ -14,7 +14,8 @@ import threading
 CRASHES = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV, signal.SIGSYS, signal.SIGTRAP)
 STOPS = (signal.SIGINT, signal.SIGKILL, signal.SIGTERM)
 VIOLATION = "ignored invalid input from a peer"  # base/violation.c
-SHELL_REPORT = rf"^({'|'.join(map(signal.strsignal, CRASHES))})( \(core dumped\))?$"  # a script may ignore its command's status
+# What dash and bash print, because a script may ignore the status of its command.
+SHELL_REPORT = rf"(^|: line \d+: +\d+ )({'|'.join(map(signal.strsignal, CRASHES))})($|  | \(core dumped)"
 BUG = re.compile(rf"{VIOLATION}|{SHELL_REPORT}|CHECK failed: |(ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+: runtime error: ")
 
 problems = []
@@ -31,11 +32,12 @@ class Process(subprocess.Popen):
 
     def __init__(self, *arguments, **how):
         super().__init__(*arguments, **how)
+        self.merges_output = how.get("stderr") == subprocess.STDOUT
         unverified.add(self)
 
     def communicate(self, *arguments, **how):
         out, errors = super().communicate(*arguments, **how)
-        find_bugs(f"the output of {self}", os.fsdecode(errors or "").splitlines())
+        find_bugs(f"the output of {self}", os.fsdecode((out if self.merges_output else errors) or "").splitlines())
         self.verify()
         return out, errors
 
@@ -80,7 +82,7 @@ class Server(Process):
 
     def wait(self, timeout=None):
         super().wait(timeout)
-        self.awaited |= not self.statuses
+        self.awaited |= not self.statuses and self.returncode >= 0
         return self.poll()
 
     def poll(self):
@@ -94,6 +96,8 @@ class Server(Process):
     def read_log(self):
         with self.lock:
             if not self.reader.closed:
+                if os.fstat(self.reader.fileno()).st_size < self.reader.buffer.tell():  # truncated
+                    self.reader.seek(0)
                 exited, lines = self.returncode is not None, self.reader.readlines()
                 find_bugs(self.reader.name, lines)
                 last_lines.setdefault(self.reader.name, collections.deque(maxlen=12)).extend(lines)

@@ -20,7 +20,7 @@ Result = collections.namedtuple("Result", "status out errors")
 def is_there(program):
     """If not, the test is reported as skipped, so that it cannot silently drop a comparison."""
     if not (found := os.access(program, os.X_OK)):
-        tally.skip(f"{os.path.basename(program)} is not built")
+        tally.skip(f"{os.path.basename(program)} is not built; see tests/interop/build.sh")
     return found
 
 

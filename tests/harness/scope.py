@@ -49,7 +49,7 @@ class Scope(contextlib.ExitStack):
     def verify(self):
         for report in active[0].directory.glob("sanitizer.*"):
             if processes.BUG.search(text := report.read_text(errors="replace")):
-                processes.problems.append(text[:20000])
+                processes.problems.append(text.lstrip("=\n")[:20000])
                 report.rename(self.directory / f"report-of-{report.name}")
         # These are the files of --log-outputs, and the logs of servers that a script has started.
         for directory, _, names in os.walk(self.directory):

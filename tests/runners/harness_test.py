@@ -26,6 +26,9 @@ FAULTS = {
     "awaited_abort": ("member.process.send_signal(signal.SIGABRT); member.process.wait()", "crashed with SIGABRT"),
     "exit": ("lose(member, signal.SIGTERM)", "did not declare"),
     "exit_before_a_restart": ("lose(member, signal.SIGKILL); member.kill(); member.start()", "did not declare"),
+    "awaited_kill_from_outside": ("os.kill(member.process.pid, 9); member.process.wait()", "did not declare"),
+    "crash_in_a_script": ("programs.run('bash', '-c', 'sh -c \"$0\"; true', 'kill -SEGV $$')", "Segmentation fault"),
+    "returned_false": ("return False", "returned"),
     "abort_at_teardown": ("stack.callback(lose, member, signal.SIGABRT)", "crashed with SIGABRT"),
     "crash_of_a_tool": ("subprocess.run(['sh', '-c', 'kill -SEGV $$'])", "crashed with SIGSEGV"),
     "violation": ("os.write(member.log.fileno(), processes.VIOLATION.encode()); member.kill(); member.start()", "has: ignored"),
@@ -64,6 +67,16 @@ def test_a_fault_fails_and_the_files_are_kept(run_pytest, fault):
     assert result.status == 1 and cause in result.out, result.out
     kept = Path(re.search(r"are kept in -+\n(.*)", result.out)[1])
     assert list(kept.glob("*/log")) and list(kept.glob("*/data/member"))
+
+
+def test_an_expected_failure_hides_no_crash(run_pytest):
+    assert run_pytest("lose(member, signal.SIGABRT)", mark="@pytest.mark.xfail").status == 1
+
+
+def test_a_terminated_run_stops_its_servers(run_pytest):
+    result = run_pytest("print('pid', member.process.pid); os.kill(os.getpid(), signal.SIGTERM); time.sleep(150)", "-s")
+    assert result.status == pytest.ExitCode.INTERRUPTED, result
+    assert not Path("/proc", re.search(r"pid (\d+)", result.out)[1]).exists()
 
 
 def test_the_server_logs_a_violation_with_the_text_that_we_look_for():
