@@ -1,7 +1,6 @@
 """kedgeutl init: its files, its refusals, renewal and --add. openssl, age and the official etcd judge what it writes.
 docs/guides/production.md runs a cluster of three from its files."""
 
-import contextlib
 import os
 import resource
 import shutil
@@ -12,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from harness import tally
+from harness.cluster import Cluster
 from harness.ports import free_port
-from harness.processes import Server
-from harness.programs import ETCD, ETCDCTL, KEDGE, KEDGECTL, environment, kedgeutl, run
+from harness.programs import ETCD, ETCDCTL, KEDGE, KEDGECTL, kedgeutl, run
 from harness.tally import check, check_equal
 
 pytestmark = pytest.mark.quick
@@ -137,18 +136,11 @@ def test_renewal_keeps_every_file_and_extends_a_ca_that_expires():
     check(verifies(new_ca, new, "-attime", later) and not verifies("prod/ca/ca.crt", new, "-attime", later), "the CA was not extended")
 
 
-@contextlib.contextmanager
 def serving(program, *directories):
-    servers = []
-    try:
-        for directory in directories:
-            with open(os.path.abspath(f"{directory}/log"), "w") as log:
-                servers.append(Server([program, "--config-file=kedge.yaml"], log, cwd=directory, env=environment()))
-        yield
-    finally:
-        for server in servers:
-            server.kill()
-            server.wait()
+    cluster = Cluster(len(directories), program=program)
+    for member, directory in zip(cluster.members, directories):
+        member.launch("--config-file=kedge.yaml", cwd=directory)
+    return cluster
 
 
 def client(program, *arguments):
@@ -187,9 +179,9 @@ def test_members_that_lose_their_data_bootstrap_no_second_cluster():
     for lost in (members[:2], members):
         for member in lost:
             shutil.rmtree(member / "data")
-        with serving(KEDGE, *lost):
-            for member in lost:
-                tally.wait_for(f"the advice of {member}", lambda member=member: "touch ./bootstrap/pending" in (member / "log").read_text())
+        with serving(KEDGE, *lost) as cluster:
+            for member in cluster.members:
+                tally.wait_for(f"the advice of {member.name}", lambda member=member: "touch ./bootstrap/pending" in member.output(1000))
             check_equal("WAL segments of a second cluster", [path for member in lost for path in member.rglob("*.wal")], [])
     for member in members:
         (member / "bootstrap/pending").touch()
