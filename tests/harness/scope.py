@@ -45,6 +45,8 @@ class Scope(contextlib.ExitStack):
             ports.release(ports.reserved() - reserved)
             if not self.failed or not any(self.directory.iterdir()):
                 shutil.rmtree(self.directory, ignore_errors=True)
+            else:
+                free_preallocated(self.directory)
 
     def verify(self):
         for report in active[0].directory.glob("sanitizer.*"):
@@ -57,6 +59,15 @@ class Scope(contextlib.ExitStack):
                 if str(path) not in processes.last_lines and path.is_file() and os.access(path, os.R_OK):
                     processes.find_bugs(path, path.read_text(errors="replace").splitlines())
         processes.verify()
+
+
+def free_preallocated(directory):
+    """Each member preallocates 128 MB of WAL, so a run with many failures would fill the disk. The contents stay the same."""
+    for path in (*directory.rglob("*.wal"), *directory.rglob("[01].tmp")):
+        if path.is_file() and os.access(path, os.R_OK | os.W_OK):
+            content = path.read_bytes()
+            os.truncate(path, len(content.rstrip(b"\0")))
+            os.truncate(path, len(content))
 
 
 def fail():

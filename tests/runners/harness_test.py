@@ -67,6 +67,7 @@ def test_a_fault_fails_and_the_files_are_kept(run_pytest, fault):
     assert result.status == 1 and cause in result.out, result.out
     kept = Path(re.search(r"are kept in -+\n(.*)", result.out)[1])
     assert list(kept.glob("*/log")) and list(kept.glob("*/data/member"))
+    assert sum(path.stat().st_blocks * 512 for path in kept.rglob("*")) < 20e6
 
 
 def test_an_expected_failure_hides_no_crash(run_pytest):
