@@ -140,9 +140,9 @@ def close(*members):
     """Stops the members for good. Under pytest, their files stay until the test has passed."""
     running = [member for member in members if member.running()]
     for member in running:
-        # LeakSanitizer runs only in a clean shutdown.
-        member.process.send_signal(signal.SIGTERM if member.program == programs.KEDGE and programs.has_sanitizer() else signal.SIGKILL)
+        # LeakSanitizer runs only in a clean shutdown. It stops the threads, and hangs if SIGCONT arrives just then.
         member.process.send_signal(signal.SIGCONT)
+        member.process.send_signal(signal.SIGTERM if member.program == programs.KEDGE and programs.has_sanitizer() else signal.SIGKILL)
     for member in running:
         try:
             member.process.wait(60)
