@@ -20,7 +20,12 @@ ISOLATE = ["unshare", "--net", "--mount", "sh", "-c", 'ip link set lo up && KEDG
 def pytest_sessionstart():
     if not os.access(programs.KEDGE, os.X_OK):
         raise pytest.UsageError(f"{programs.KEDGE} does not exist; run make first")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the fixtures stop their servers
+    if threading.current_thread() is threading.main_thread():  # xdist does not promise that
+        signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the fixtures stop their servers
+        # A background job and nohup ignore these, and the programs under test would inherit that.
+        for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
+            if signal.getsignal(number) == signal.SIG_IGN:
+                signal.signal(number, lambda *_: None)
 
 
 def pytest_keyboard_interrupt():
