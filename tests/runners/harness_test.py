@@ -42,13 +42,13 @@ LEAK = "#include <stdlib.h>\n__attribute__((constructor)) void leak(void) { for 
 
 @pytest.fixture
 def run_pytest(directory):
-    for name in ("conftest.py", "pytest.ini"):
-        shutil.copy(f"{programs.ROOT}/tests/{name}", directory)
+    for name in ("tests/conftest.py", "pytest.ini"):
+        shutil.copy(f"{programs.ROOT}/{name}", directory)
 
     def run(body, *options, mark="", **variables):
         Path(directory, "planted_test.py").write_text(f"{HEADER}\n{mark}\ndef test_it(member, stack):\n    {body}\n")
-        variables |= {"PYTHONPATH": f"{programs.ROOT}/tests", "TMPDIR": directory, "KEDGE_BIN": programs.BIN}
-        return programs.run(sys.executable, "-m", "pytest", *options, cwd=directory, env=variables | {"PATH": os.defpath}, timeout=200)
+        variables |= {"PYTHONPATH": f"{programs.ROOT}/tests", "TMPDIR": directory, "KEDGE_BIN": programs.BIN, "PATH": os.defpath}
+        return programs.run(sys.executable, "-m", "pytest", "planted_test.py", *options, cwd=directory, env=variables, timeout=200)
 
     yield run
     shutil.rmtree(directory)  # its logs would fail this test too
