@@ -249,11 +249,12 @@ E2E_NAMED = $(or $(foreach name,$(filter-out -%,$(E2E)),$(call e2e_path,$(name))
 E2E_PATHS = $(or $(filter-out $(E2E_IGNORED),$(E2E_NAMED)),$(error E2E leaves out every test that it names))
 E2E_IGNORED = $(foreach name,$(filter -%,$(E2E)),$(call e2e_path,$(name:-%=%)))
 # The tests mostly wait for elections and timers, so three files run per core.
+E2E_DIST = loadfile
 E2E_JOBS = -n $(or $(KEDGE_TEST_JOBS),$$((3 * $$(nproc)))) $(if $(filter-out %.py,$(E2E_PATHS)),,--maxprocesses=$(words $(E2E_PATHS)))
 .PHONY: e2e
 e2e: $(PROGRAMS) ## end-to-end tests (pytest); E2E="lock backup/": only these files and directories; MARKERS=exposed
 	@KEDGE_BIN=$(BIN) PYTHONHASHSEED=1 /usr/bin/pytest $(if $(KEDGE_TEST_VERBOSE),-v -rA,-q) $(E2E_JOBS) -m '$(MARKERS)' \
-	    $(KEDGE_TEST_TIMEOUT:%=--timeout=%) $(E2E_IGNORED:%=--ignore=%) $(E2E_PATHS)
+	    --dist=$(E2E_DIST) $(KEDGE_TEST_TIMEOUT:%=--timeout=%) $(E2E_IGNORED:%=--ignore=%) $(E2E_PATHS)
 
 .PHONY: interop
 interop: $(PROGRAMS) $(B)/tests/unit/server/config/print_config ## against the official programs (needs Go 1.26; skipped without)

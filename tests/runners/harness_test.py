@@ -45,10 +45,11 @@ def run_pytest(directory):
     for name in ("tests/conftest.py", "pytest.ini"):
         shutil.copy(f"{programs.ROOT}/{name}", directory)
 
-    def run(body, *options, mark="", **variables):
+    def run(body, *options, mark="", stdin=None, **variables):
         Path(directory, "planted_test.py").write_text(f"{HEADER}\n{mark}\ndef test_it(member, stack):\n    {body}\n")
         variables |= {"PYTHONPATH": f"{programs.ROOT}/tests", "TMPDIR": directory, "KEDGE_BIN": programs.BIN, "PATH": os.defpath}
-        return programs.run(sys.executable, "-m", "pytest", "planted_test.py", *options, cwd=directory, env=variables, timeout=200)
+        return programs.run(sys.executable, "-m", "pytest", "planted_test.py", *options, cwd=directory, env=variables, stdin=stdin,
+                            timeout=200)
 
     yield run
     shutil.rmtree(directory)  # its logs would fail this test too
@@ -68,6 +69,10 @@ def test_a_fault_fails_and_the_files_are_kept(run_pytest, fault):
     kept = Path(re.search(r"are kept in -+\n(.*)", result.out)[1])
     assert list(kept.glob("*/log")) and list(kept.glob("*/data/member"))
     assert sum(path.stat().st_blocks * 512 for path in kept.rglob("*")) < 20e6
+
+
+def test_the_debugger_finds_the_member_running(run_pytest):
+    assert "('running', True)" in run_pytest("assert False", "--pdb", stdin="p 'running', member.running()\ncontinue\n").out
 
 
 def test_an_expected_failure_hides_no_crash(run_pytest):
