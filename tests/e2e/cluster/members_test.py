@@ -148,6 +148,7 @@ def test_no_change_may_cost_the_quorum(cluster):
 
 
 def check_a_learner_serves_little_and_becomes_a_voter(cluster):
+    cluster.wait_connected()
     put(cluster.members[0], "before")
     learner = cluster.joining()
     follower = next(m for m in cluster.members if m is not cluster.leader())
