@@ -15,6 +15,8 @@ CHAOS    ?=
 CANARIES ?=
 WERROR   ?=
 FUZZ     ?=
+# RELEASE=1: as in releases, with link-time optimization. The name is too common to take it from the environment.
+RELEASE  :=
 # How far clang's analyzer follows the paths of a function. It gives up at 225,000 steps by itself: `make prove` goes there.
 TIDY_STEPS ?= 75000
 
@@ -25,11 +27,14 @@ AR    := $(CROSS)ar
 comma := ,
 VARIANT := $(if $(filter-out gcc,$(CC)),-$(notdir $(CC)))$(if $(SANITIZE),-$(subst $(comma),-,$(SANITIZE)))
 VARIANT := $(strip $(VARIANT)$(if $(CHAOS),-chaos)$(if $(CANARIES),-canaries)$(if $(FUZZ),-fuzz)$(if $(COVERAGE),-coverage))
+VARIANT := $(VARIANT)$(if $(RELEASE),-release)
 B := build/obj$(VARIANT)
 # Where the objects are that have no planted bug: in the build that one with such bugs stands beside, else here.
 SOUND := $(subst -canaries,,$(B))
 # The programs of the plain build stand at build/; those of a variant in its own folder.
 BIN := $(if $(VARIANT),$(B)/bin,build)
+# A cross build needs programs that run on this machine, for the shell completions.
+NATIVE_BIN := $(if $(CROSS),$(if $(RELEASE),build/obj-release/bin,build),$(BIN))
 
 WARNINGS := -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Wmissing-prototypes -Wstrict-prototypes -Wvla
 CFLAGS   ?= -O2 -g
@@ -50,6 +55,7 @@ ZERO_INIT += -enable-trivial-auto-var-init-zero-knowing-it-will-be-removed-from-
 endif
 STD      += $(if $(SANITIZE),,$(HARDENING))
 CODEGEN  := $(if $(SANITIZE),,$(ZERO_INIT) -frecord-gcc-switches)
+LTO      := $(if $(RELEASE),-flto=auto)
 LDFLAGS  += -Wl,--gc-sections,-z,relro,-z,now -pthread
 # Packed relocations make the programs a fifteenth smaller.
 LDFLAGS  += $(if $(SANITIZE),,$(if $(filter x86_64%,$(MACHINE)),-Wl$(comma)-z$(comma)pack-relative-relocs))
@@ -71,7 +77,8 @@ CMD_C    := $(filter-out %/main.c,$(call files,cmd,*.c))
 SIM_C    := $(filter-out %/main.c,$(call files,chaos,*.c))
 UNIT_C   := $(call files,tests/unit,*_test.c)
 FUZZ_C   := $(call files,tests/fuzz,*_fuzz.c)
-BENCH_C  := $(sort $(wildcard tests/bench/*.c))
+# unnoted needs the linker's --wrap, which is unreliable with link-time optimization.
+BENCH_C  := $(filter-out $(if $(RELEASE),%/unnoted.c),$(sort $(wildcard tests/bench/*.c)))
 SUPPORT_C := $(call files,tests/support,*.c)
 
 PLANTED_C := $(if $(CANARIES),$(shell grep -l 'base/canary.h' $(LIB_C)) $(call files,chaos/sim,*.c))
@@ -100,15 +107,20 @@ all: $(PROGRAMS) ## build the programs: build/kedge, build/kedgectl, build/kedge
 .SECONDARY:
 .DELETE_ON_ERROR:
 
+.PHONY: release bench-programs
+release: ## the programs as in a release, and the benchmarks' own, for KEDGE_BIN=build/obj-release/bin
+	@$(MAKE) --no-print-directory RELEASE=1 all bench-programs
+bench-programs: $(BENCH_BIN)
+
 $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto
 	@mkdir -p $(GEN)
 	protoc-c -I. --c_out=$(GEN) $<
 
 $(SOUND)/gen/%.o: $(GEN)/%.c | $(GEN_H)
 	@mkdir -p $(@D)
-	$(CC) $(CPPFLAGS) $(STD) $(CODEGEN) $(CFLAGS) $(SANFLAGS) -MMD -MP -c $< -o $@
+	$(CC) $(CPPFLAGS) $(STD) $(CODEGEN) $(LTO) $(CFLAGS) $(SANFLAGS) -MMD -MP -c $< -o $@
 
-compile = $(CC) $(CPPFLAGS) $(STD) $(WARNINGS) $(CODEGEN) $(CFLAGS) $(SANFLAGS) -MMD -MP -c $< -o $@
+compile = $(CC) $(CPPFLAGS) $(STD) $(WARNINGS) $(CODEGEN) $(LTO) $(CFLAGS) $(SANFLAGS) -MMD -MP -c $< -o $@
 $(SOUND)/%.o: %.c | $(GEN_H)
 	@mkdir -p $(@D)
 	$(compile)
@@ -121,6 +133,8 @@ endif
 # The files that the web console embeds.
 CONSOLE := grpc/status/console
 $(SOUND)/$(CONSOLE)/assets.o: $(CONSOLE)/console.css $(CONSOLE)/console.js $(GEN)/troubleshooting.html
+# Link-time optimization does not see symbols that assembler code defines.
+$(SOUND)/$(CONSOLE)/assets.o: LTO :=
 $(GEN)/troubleshooting.html: $(CONSOLE)/guide.awk docs/guides/troubleshooting.md
 	@mkdir -p $(@D)
 	LC_ALL=C awk -f $^ >$@
@@ -135,7 +149,8 @@ $(B)/%.a:
 	@rm -f $@
 	$(AR) qcs $@ $^
 
-link = $(CC) $(LDFLAGS) $(SANFLAGS) -o $@ $^
+# With link-time optimization the linker generates the code, so it needs the compiler's flags too.
+link = $(CC) $(if $(LTO),$(STD) $(CODEGEN) $(LTO) $(CFLAGS)) $(LDFLAGS) $(SANFLAGS) -o $@ $^
 
 # build/commit is rewritten only when the commit changes, and only the three programs link its object (base/version.c).
 # This happens while make reads this file: under .SECONDARY, a rule that always runs would relink the programs every time.
@@ -216,7 +231,7 @@ build/man/%.1: $(B)/man
 	@mkdir -p $(@D)
 	$< $* >$@
 else # this machine's own programs make them: one make for all, or they would build the same files side by side
-OWN := $(MAN_PAGES) $(COMPLETED:%=build/%)
+OWN := $(MAN_PAGES) $(COMPLETED:%=$(NATIVE_BIN)/%)
 .PHONY: own
 own:
 	$(MAKE) --no-print-directory CC=gcc $(OWN)
@@ -365,7 +380,7 @@ format: ## clang-format over all sources
 
 # --- installing -----------------------------------------------------------------------------------------------------
 .PHONY: install
-install: all man $(if $(CROSS),$(COMPLETED:%=build/%)) ## into DESTDIR/PREFIX/bin and share; ETCD_NAMES=1: also as etcd, etcdctl, etcdutl
+install: all man $(COMPLETED:%=$(NATIVE_BIN)/%) ## into DESTDIR/PREFIX/bin and share; ETCD_NAMES=1: also as etcd, etcdctl, etcdutl
 	install -d $(DESTDIR)$(PREFIX)/bin $(SHARE)/man/man1
 	$(foreach p,$(NAMES),install -s --strip-program=$(CROSS)strip -m 755 $(BIN)/$(p) $(DESTDIR)$(PREFIX)/bin/$(p) &&) true
 	install -m 644 $(MAN_PAGES) $(SHARE)/man/man1/
@@ -384,15 +399,15 @@ install_docs = find -L $(DOCS) -type f | while read -r f; do install -D -m 644 "
 SHARE = $(DESTDIR)$(PREFIX)/share
 define install_completion
 install -d $(SHARE)/bash-completion/completions $(SHARE)/zsh/site-functions $(SHARE)/fish/vendor_completions.d && \
-bash -c 'exec -a $(2) $(if $(CROSS),build,$(BIN))/$(1) completion bash' >$(SHARE)/bash-completion/completions/$(2) && \
-bash -c 'exec -a $(2) $(if $(CROSS),build,$(BIN))/$(1) completion zsh' >$(SHARE)/zsh/site-functions/_$(2) && \
-bash -c 'exec -a $(2) $(if $(CROSS),build,$(BIN))/$(1) completion fish' >$(SHARE)/fish/vendor_completions.d/$(2).fish
+bash -c 'exec -a $(2) $(NATIVE_BIN)/$(1) completion bash' >$(SHARE)/bash-completion/completions/$(2) && \
+bash -c 'exec -a $(2) $(NATIVE_BIN)/$(1) completion zsh' >$(SHARE)/zsh/site-functions/_$(2) && \
+bash -c 'exec -a $(2) $(NATIVE_BIN)/$(1) completion fish' >$(SHARE)/fish/vendor_completions.d/$(2).fish
 endef
 
 .PHONY: deb
 deb: ## a Debian package: build/kedge_VERSION_ARCHITECTURE.deb (needs dpkg-dev)
 	rm -rf build/deb
-	$(MAKE) --no-print-directory install DESTDIR=$(CURDIR)/build/deb/root PREFIX=/usr
+	$(MAKE) --no-print-directory RELEASE=1 install DESTDIR=$(CURDIR)/build/deb/root PREFIX=/usr
 	deploy/debian/build build/deb
 
 ARCHES ?= amd64 arm64

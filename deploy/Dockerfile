@@ -15,12 +15,12 @@ RUN ./bootstrap packages && apt-get install -y --no-install-recommends ca-certif
 COPY . .
 # The build context has no .git. To record the commit, add: --build-arg KEDGE_COMMIT="$(deploy/dist/source commit)"
 ARG KEDGE_COMMIT
-RUN make -s -j"$(nproc)" all && make -s install DESTDIR=/out PREFIX=/usr ETCD_NAMES=1
+RUN make -s -j"$(nproc)" RELEASE=1 install DESTDIR=/out PREFIX=/usr ETCD_NAMES=1
 
 FROM build AS static
 ARG KEDGE_COMMIT
-RUN make -s -j"$(nproc)" static \
-    && for p in "" ctl utl; do install -D "build/static/kedge$p" "/etcd/usr/local/bin/etcd$p"; done \
+RUN make -s -j"$(nproc)" RELEASE=1 static \
+    && for p in "" ctl utl; do install -D "build/obj-release/bin/static/kedge$p" "/etcd/usr/local/bin/etcd$p"; done \
     && install -D -m 644 -t /etcd/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt \
     && install -d -m 1777 /etcd/tmp
 
