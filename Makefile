@@ -289,11 +289,12 @@ canaries: all ## bugs planted in a simulator of its own: each must be found; say
 canaries: export CANARY := $(CANARY)
 
 .PHONY: bench
-bench: $(PROGRAMS) $(BENCH_BIN) ## compare with etcd in interleaved rounds
-	@KEDGE_BIN=$(BIN) tests/bench/run
+bench: release ## compare each operation of the release build with etcd's; needs root and Go
+	@tests/interop/build.sh workloads
+	@KEDGE_BIN=build/obj-release/bin tests/bench/survey/run
 
 .PHONY: scale
-scale: $(PROGRAMS) $(BENCH_BIN) ## how figures grow with what a server holds: ROWS="s1 s7" SIZES="1 5 10"
+scale: $(PROGRAMS) $(BENCH_BIN) ## how figures grow with what a server holds: ROWS="s3 s7" SIZES="1 5 10"
 	@KEDGE_BIN=$(BIN) tests/bench/scale/run $(if $(ROWS),--rows="$(ROWS)") $(if $(SIZES),--sizes="$(SIZES)")
 
 .PHONY: fuzz fuzz-coverage fuzz-programs fuzz-run

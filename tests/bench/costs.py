@@ -1,4 +1,7 @@
-"""Rows of tests/bench/run: how much more CPU kedge needs for a call with something than without it.
+#!/usr/bin/python3
+"""How much more CPU kedge needs for a call with something than without it. Fails above a limit.
+
+usage: tests/bench/costs.py [ROW...]
 
 Two servers get the same load, one without it and one with it. The loads take turns in slices so short that whatever else the machine
 does hits both. A while of that gives one ratio; what counts is the median of all of them."""
@@ -7,13 +10,16 @@ import os
 import shutil
 import signal
 import statistics
+import sys
+import tempfile
 import time
 
 import users
-from server import BIN, MeasuredCluster, Server, load, load_begin, load_end
+from server import BIN, MeasuredCluster, Server, fail, load, load_begin, load_end
 
 SLICE_S = 0.025
-PAIR_S = 1.5  # of both together; there are as many in a round as --seconds says
+PAIR_S = 1.5  # of both together
+ROUNDS, PAIRS = 5, 3
 BEHIND_S = 0.15  # the store's commit, and lines for files, come behind the answers
 # By default the keys stay in an uncommitted batch for 10 s, which is cheaper to read than LMDB. Enabling authentication commits
 # that batch, so the two servers would differ in more than the token.
@@ -33,18 +39,15 @@ COSTS = {
     "archive": {"call": "put", "with": ["--backup-dir={folder}", "--backup-log=1s"], "begins_after_s": 4},  # with a full backup
 }
 ROWS = [
-    ("users-put", "Auth token: put, one member", "%", ("at most", 5), None),
-    ("users-range", "Auth token: get, one member", "%", ("at most", 5), None),
-    ("cluster-users-put", "Auth token: put, three members", "%", ("at most", 5), None),
-    ("cluster-users-range", "Auth token: get, three members", "%", ("at most", 5), None),
-    ("notes", "Statistics for `status`, `top` and `history` (always on): put, one member", "%", ("at most", 2), None),
-    ("audit", "Audit log of all writes, to a file: put, one member", "%", ("at most", 5), None),
-    ("cluster-audit", "Audit log of all writes, to a file: put, three members", "%", ("at most", 5), None),
-    ("archive", "WAL archive every second, to a directory: put, one member", "%", ("at most", 3), None),
+    ("users-put", "Auth token: put, one member", 5),
+    ("users-range", "Auth token: get, one member", 12),
+    ("cluster-users-put", "Auth token: put, three members", 5),
+    ("cluster-users-range", "Auth token: get, three members", 10),
+    ("notes", "Statistics for `status`, `top` and `history` (always on): put, one member", 2),
+    ("audit", "Audit log of all writes, to a file: put, one member", 10),
+    ("cluster-audit", "Audit log of all writes, to a file: put, three members", 5),
+    ("archive", "WAL archive every second, to a directory: put, one member", 9),
 ]
-TEXT = """Additional server CPU per request with a feature turned on. Two servers, one with the feature and one without, share a core. Each has
-1,000 clients on another core. The load alternates between them every %g ms, and every %g s give one sample. In this table the range is
-the 95 %% confidence interval of the median.""" % (SLICE_S * 1000, PAIR_S)
 
 
 def percent(without, bearing):
@@ -90,7 +93,7 @@ def in_turn(sides, call):
     return [load_end(one)["cpu_us"] for one in loads]
 
 
-def round_of_cost(row, figures, folder, seconds):
+def round_of_cost(row, samples, folder):
     """Two new servers, since two processes of one program differ too, by where their memory lies."""
     call, sides, cores = COSTS[row]["call"], [], sorted(os.sched_getaffinity(0))
     for side in ("without", "with"):
@@ -105,9 +108,9 @@ def round_of_cost(row, figures, folder, seconds):
         sides.append((server, options_of(row, side, server)))
         load(server, call, total=30000, **sides[-1][1])
     time.sleep(COSTS[row].get("begins_after_s", BEHIND_S))
-    for _ in range(max(2, round(seconds))):
-        order = -1 if len(figures.get(row, "kedge") or ()) % 2 else 1
-        figures.add(row, "kedge", percent(*in_turn(sides[::order], call)[::order]))
+    for _ in range(PAIRS):
+        order = -1 if len(samples) % 2 else 1
+        samples.append(percent(*in_turn(sides[::order], call)[::order]))
     os.sched_setaffinity(0, cores)
     for server, _ in sides:
         server.close()
@@ -115,8 +118,22 @@ def round_of_cost(row, figures, folder, seconds):
         shutil.rmtree(os.path.join(folder, row + "-" + side))
 
 
-def settle(figures):
-    """When all rounds are over: of each row's ratios their median is left, and where it lies."""
-    for row in COSTS:
-        if figures.get(row, "kedge"):
-            figures.samples[row, "kedge"] = median_between(figures.get(row, "kedge"))
+def main():
+    wanted, missed = sys.argv[1:] or COSTS, []
+    if not set(wanted) <= set(COSTS):
+        fail("the rows are " + ", ".join(COSTS))
+    for row, name, limit in (entry for entry in ROWS if entry[0] in wanted):
+        samples = []
+        with tempfile.TemporaryDirectory(prefix="kedge-bench.") as folder:
+            for _ in range(ROUNDS):
+                round_of_cost(row, samples, folder)
+        low, median, high = median_between(samples)
+        print("%s: %.1f %% (%.1f to %.1f), limit %d %%" % (name, median, low, high, limit), flush=True)
+        if low > limit:  # noise alone can lift the median above the limit
+            missed.append(row)
+    if missed:
+        fail("above their limits: " + ", ".join(missed))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,5 +1,6 @@
 """The production profile of the benchmarks: three members with mutual TLS, and the backups that `kedgeutl init` configures."""
 
+import contextlib
 import ctypes
 import json
 import os
@@ -71,6 +72,14 @@ class ProductionCluster(MeasuredCluster):
     def used(self) -> tuple[float, int]:
         parts = [self.used_by_dead, *map(usage, self.running())]
         return sum(cpu for cpu, _ in parts), sum(disk for _, disk in parts)
+
+    def waits_for_disk(self) -> bool:
+        for member in self.running():
+            for task in os.scandir(f"/proc/{member.process.pid}/task"):
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                    if Path(task, "stat").read_text().rpartition(") ")[2].startswith("D"):
+                        return True
+        return False
 
     def kill(self, *members: Server) -> None:
         for cpu, disk in map(usage, members or self.running()):

@@ -21,6 +21,7 @@ from harness.member import Member
 BIN = os.path.join(ROOT, os.environ.get("KEDGE_BIN", "build"))
 LOAD = os.path.join(BIN, "bench", "load")
 PROGRAMS = {"kedge": os.path.join(BIN, "kedge"), "etcd": os.path.join(ROOT, "build/interop/bin/etcd")}
+WORKLOADS = os.path.join(ROOT, "build/interop/bin/workloads")
 
 
 LIBC, PR_SET_PDEATHSIG = ctypes.CDLL(None), 1
@@ -128,8 +129,7 @@ def load(server, kind, **options):
 def load_begin(server, kind, **options):
     through = [options.pop("at")] if "at" in options else server.members
     arguments = endpoints(server, through)
-    arguments += ["--%s=%s" % (k.replace("_", "-"), v) for k, v in options.items() if v is not True]
-    arguments += ["--" + k for k, v in options.items() if v is True]
+    arguments += ["--%s=%s" % (k.replace("_", "-"), v) for k, v in options.items()]
     return Load(server, kind, server.cpu_s(),
                 subprocess.Popen([LOAD, kind] + arguments, stdout=subprocess.PIPE, preexec_fn=end_with_parent))
 
@@ -141,5 +141,4 @@ def load_end(begun):
     if result["errors"] > 0:
         fail("%s %s: %s" % (server.kind, kind, result["error"]))
     result["cpu_us"] = spent * 1e6 / max(result["calls"], 1)
-    result["cpu_event_us"] = spent * 1e6 / max(result["events"], 1)
     return result

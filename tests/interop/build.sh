@@ -16,15 +16,16 @@
 #                         tests/e2e/kubernetes/control_plane_test.py
 #   build.sh versitygw    a store of objects as well, for tests/e2e/backup/versitygw_test.py
 #   build.sh soak         the soak test as well
+#   build.sh workloads    the client of tests/bench/survey as well
 #
 # Several targets can be given at once.
 set -eu
 
 for target in "$@"; do
 	case $target in
-	older | etcd36 | robustness | kubernetes | versitygw | soak) ;;
+	older | etcd36 | robustness | kubernetes | versitygw | soak | workloads) ;;
 	*)
-		echo "build.sh: unknown target $target (older, etcd36, robustness, kubernetes, versitygw, soak)" >&2
+		echo "build.sh: unknown target $target (older, etcd36, robustness, kubernetes, versitygw, soak, workloads)" >&2
 		exit 2
 		;;
 	esac
@@ -117,6 +118,9 @@ if wants versitygw; then
 fi
 if wants soak; then
 	build soak ./soak
+fi
+if wants workloads; then
+	build workloads ./workloads
 fi
 for runner in differential faults; do
 	build "$runner" "./$runner"

@@ -65,14 +65,8 @@ static const char *make_request(struct run *run)
     case BENCH_LEASE:
         bench_lease_request(&run->request, options->ttl_s);
         return "/etcdserverpb.Lease/LeaseGrant";
-    case BENCH_LOGIN:
-        bench_login_request(&run->request, options->user);
-        return "/etcdserverpb.Auth/Authenticate";
-    case BENCH_LIST:
-        bench_list_request(&run->request, options->limit, options->serializable);
-        return "/etcdserverpb.KV/Range";
     default:
-        bench_range_request(&run->request, key, options->serializable);
+        bench_range_request(&run->request, key);
         return "/etcdserverpb.KV/Range";
     }
 }
@@ -81,8 +75,8 @@ static void start(struct caller *caller, uint64_t begun_ns);
 
 static void on_message(struct client_call *call, struct bytes message)
 {
-    struct caller *caller = client_call_state(call);
-    caller->run->result->bytes += message.len;
+    (void)call;
+    (void)message;
 }
 
 static void on_end(struct client_call *call, enum grpc_code code, const char *text)
@@ -150,7 +144,8 @@ static void ticked(struct loop_timer *timer)
     (void)timer;
 }
 
-struct client **bench_connect(const struct bench_options *options, struct loop *loop)
+/* One client for each connection. The connections are spread evenly over the endpoints. */
+static struct client **bench_connect(const struct bench_options *options, struct loop *loop)
 {
     size_t endpoints = 0;
     while (options->endpoints[endpoints] != NULL) {
@@ -171,7 +166,7 @@ struct client **bench_connect(const struct bench_options *options, struct loop *
     return clients;
 }
 
-void bench_hang_up(const struct bench_options *options, struct client **clients)
+static void bench_hang_up(const struct bench_options *options, struct client **clients)
 {
     for (unsigned i = 0; i < options->connections; i++) {
         client_free(clients[i]);

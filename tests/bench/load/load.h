@@ -12,39 +12,32 @@
 enum bench_kind {
     BENCH_PUT,
     BENCH_GET,
-    BENCH_LIST,
     BENCH_MIX,
     BENCH_TXN,
     BENCH_FILL,
     BENCH_LEASE,
-    BENCH_WATCH,
-    BENCH_SNAPSHOT,
-    BENCH_LOGIN
 };
 
 struct bench_options {
     const char *const *endpoints;
     struct tls *tls; /* for https endpoints */
     enum bench_kind kind;
-    unsigned connections, clients, streams;
+    unsigned connections, clients;
     uint64_t keys, key_from;
     size_t value_bytes;
     uint64_t total;         /* calls in all; 0 = until the time is over */
     double seconds;         /* 0 = until total */
     double rate;            /* calls a second, open loop; 0 = closed */
-    uint64_t limit;         /* of a list */
     unsigned write_percent; /* of a mix */
     unsigned batch;         /* of a fill: puts a txn, 1 = no txn */
     int64_t ttl_s;          /* of a lease */
-    bool serializable;
     uint64_t seed;
     FILE *times;       /* gets a line for each call; NULL = none */
     const char *token; /* that every call bears; NULL = none */
-    const char *user;  /* "name:password": who logs in */
 };
 
 struct bench_result {
-    uint64_t calls, errors, events, bytes;
+    uint64_t calls, errors;
     double seconds;
     struct histogram *latency;
     char error[256]; /* the first one */
@@ -57,29 +50,17 @@ void histogram_add(struct histogram *h, uint64_t ns);
 uint64_t histogram_quantile(const struct histogram *h, double q); /* ns */
 void histogram_free(struct histogram *h);
 
-/* A client a connection, so that calls are spread as the options say. Each goes to one endpoint, the next to the next: all
- * get the same number of them. */
-struct client **bench_connect(const struct bench_options *options, struct loop *loop);
-void bench_hang_up(const struct bench_options *options, struct client **clients);
-
 /* Ends before its time when bench_stop is set, as SIGTERM does: no call is begun then, those under way are waited
  * for. */
 extern volatile bool bench_stop;
 void bench_calls(const struct bench_options *options, struct bench_result *result);
-/* clients watchers of one key on `streams` streams; when they have been silent for `seconds`, total puts of that key, one
- * after another. */
-void bench_watch(const struct bench_options *options, struct bench_result *result);
-/* total snapshots, or as many as begin within the time; latencies are those of whole ones. */
-void bench_snapshot(const struct bench_options *options, struct bench_result *result);
 
 /* Requests in protobuf encoding, appended to out. */
 void bench_put_request(struct buffer *out, uint64_t key, size_t value_bytes, struct random *random);
 /* A txn that puts `count` keys from `key` on. */
 void bench_puts_request(struct buffer *out, uint64_t key, unsigned count, size_t value_bytes, struct random *random);
 void bench_lease_request(struct buffer *out, int64_t ttl_s);
-void bench_login_request(struct buffer *out, const char *user);
-void bench_range_request(struct buffer *out, uint64_t key, bool serializable);
-void bench_list_request(struct buffer *out, uint64_t limit, bool serializable);
+void bench_range_request(struct buffer *out, uint64_t key);
 void bench_txn_request(struct buffer *out, uint64_t key, size_t value_bytes, struct random *random);
 
 #endif

@@ -8,29 +8,26 @@
 
 static const char usage[] =
     "usage: load KIND [options]\n"
-    "  KIND  put | get | list | mix | txn | fill | lease | watch | snapshot | login\n"
+    "  KIND  put | get | mix | txn | fill | lease\n"
     "  --endpoint=HOST:PORT   may be given more than once (127.0.0.1:2379)\n"
-    "  --connections=N        in all (100)          --clients=N      calls, or watchers, at a time (1000)\n"
+    "  --connections=N        in all (100)          --clients=N      calls at a time (1000)\n"
     "  --keys=N               in use (10000)        --key-from=N     the first of them (0)\n"
-    "  --size=BYTES           of a value (256)      --limit=N        of a list (0: none)\n"
-    "  --total=N              calls in all          --seconds=S      time, if no total is given (10);\n"
-    "                                               of a watch: for how long nothing happens before the puts\n"
+    "  --size=BYTES           of a value (256)\n"
+    "  --total=N              calls in all          --seconds=S      time, if no total is given (10)\n"
     "  --rate=R               calls a second, open loop\n"
-    "  --writes=PERCENT       of a mix (10)         --serializable\n"
-    "  --streams=N            of the watchers (100) --seed=N\n"
+    "  --writes=PERCENT       of a mix (10)         --seed=N\n"
     "  --batch=N              puts a txn, of a fill (1)\n"
     "  --ttl=S                of a lease (60)\n"
     "  --times=FILE           a line a call: when it was due (the monotonic clock) and what it took, in ns\n"
-    "  --token=TOKEN          of every call          --user=NAME:PASSWORD   who logs in\n"
+    "  --token=TOKEN          of every call\n"
     "  --cacert=F --cert=F --key=F   for endpoints as https://127.0.0.1:2379\n"
     "SIGTERM ends calls before their time. Prints one line of JSON: calls, errors, seconds, rate, latencies in "
     "microseconds.\n";
 
 static enum bench_kind kind_of(const char *name)
 {
-    static const char *const names[] = {"put",  "get",   "list",  "mix",      "txn",
-                                        "fill", "lease", "watch", "snapshot", "login"};
-    for (int i = 0; i < 10; i++) {
+    static const char *const names[] = {"put", "get", "mix", "txn", "fill", "lease"};
+    for (int i = 0; i <= BENCH_LEASE; i++) {
         if (strcmp(name, names[i]) == 0) {
             return (enum bench_kind)i;
         }
@@ -41,15 +38,13 @@ static enum bench_kind kind_of(const char *name)
 
 static void print(const char *kind, const struct bench_result *result)
 {
-    printf(
-        "{\"kind\":\"%s\",\"calls\":%llu,\"errors\":%llu,\"events\":%llu,\"bytes\":%llu,\"seconds\":%.3f,\"rate\":%.1f,"
-        "\"p50_us\":%.1f,\"p95_us\":%.1f,\"p99_us\":%.1f,\"max_us\":%.1f,\"error\":\"%s\"}\n",
-        kind, (unsigned long long)result->calls, (unsigned long long)result->errors, (unsigned long long)result->events,
-        (unsigned long long)result->bytes, result->seconds, (double)result->calls / result->seconds,
-        (double)histogram_quantile(result->latency, 0.5) / 1000,
-        (double)histogram_quantile(result->latency, 0.95) / 1000,
-        (double)histogram_quantile(result->latency, 0.99) / 1000, (double)histogram_quantile(result->latency, 1) / 1000,
-        result->error);
+    printf("{\"kind\":\"%s\",\"calls\":%llu,\"errors\":%llu,\"seconds\":%.3f,\"rate\":%.1f,"
+           "\"p50_us\":%.1f,\"p95_us\":%.1f,\"p99_us\":%.1f,\"max_us\":%.1f,\"error\":\"%s\"}\n",
+           kind, (unsigned long long)result->calls, (unsigned long long)result->errors, result->seconds,
+           (double)result->calls / result->seconds, (double)histogram_quantile(result->latency, 0.5) / 1000,
+           (double)histogram_quantile(result->latency, 0.95) / 1000,
+           (double)histogram_quantile(result->latency, 0.99) / 1000,
+           (double)histogram_quantile(result->latency, 1) / 1000, result->error);
 }
 
 #define ENDPOINTS_MAX 15
@@ -75,9 +70,6 @@ static bool take_identity(struct bench_options *o, int flag)
     case 'o':
         o->token = optarg;
         return true;
-    case 'u':
-        o->user = optarg;
-        return strchr(optarg, ':') != NULL;
     case 'A':
         tls_flags.ca_file = optarg;
         return tls_flags.verify = true;
@@ -108,8 +100,6 @@ static bool take_flag(struct bench_options *o, const char **endpoints, int flag)
         return take_unsigned(&o->connections);
     case 'n':
         return take_unsigned(&o->clients);
-    case 'S':
-        return take_unsigned(&o->streams);
     case 'b':
         return take_unsigned(&o->batch) && o->batch > 0;
     case 'L':
@@ -124,8 +114,6 @@ static bool take_flag(struct bench_options *o, const char **endpoints, int flag)
     case 's':
         o->value_bytes = strtoull(optarg, NULL, 10);
         return true;
-    case 'l':
-        return take_number(&o->limit);
     case 't':
         return take_number(&o->total);
     case 'x':
@@ -138,8 +126,6 @@ static bool take_flag(struct bench_options *o, const char **endpoints, int flag)
         return true;
     case 'm':
         return (o->times = fopen(optarg, "we")) != NULL;
-    case 'z':
-        return o->serializable = true;
     default:
         return take_identity(o, flag);
     }
@@ -154,13 +140,10 @@ static bool take_arguments(int argc, char **argv, struct bench_options *o, const
                                           {"keys", 1, 0, 'k'},
                                           {"key-from", 1, 0, 'f'},
                                           {"size", 1, 0, 's'},
-                                          {"limit", 1, 0, 'l'},
                                           {"total", 1, 0, 't'},
                                           {"seconds", 1, 0, 'T'},
                                           {"rate", 1, 0, 'r'},
                                           {"writes", 1, 0, 'w'},
-                                          {"serializable", 0, 0, 'z'},
-                                          {"streams", 1, 0, 'S'},
                                           {"seed", 1, 0, 'x'},
                                           {"batch", 1, 0, 'b'},
                                           {"ttl", 1, 0, 'L'},
@@ -168,7 +151,6 @@ static bool take_arguments(int argc, char **argv, struct bench_options *o, const
                                           {"cert", 1, 0, 'C'},
                                           {"key", 1, 0, 'K'},
                                           {"token", 1, 0, 'o'},
-                                          {"user", 1, 0, 'u'},
                                           {"times", 1, 0, 'm'},
                                           {0}};
     for (int c; (c = getopt_long(argc, argv, "", flags, NULL)) != -1;) {
@@ -197,7 +179,6 @@ int main(int argc, char **argv)
     struct bench_options o = {.endpoints = endpoints,
                               .connections = 100,
                               .clients = 1000,
-                              .streams = 100,
                               .keys = 10000,
                               .value_bytes = 256,
                               .write_percent = 10,
@@ -209,10 +190,6 @@ int main(int argc, char **argv)
         return 2;
     }
     o.kind = kind_of(argv[optind]);
-    if (o.kind == BENCH_LOGIN && o.user == NULL) {
-        fputs("load: login needs --user=NAME:PASSWORD\n", stderr);
-        return 2;
-    }
     char *wrong = NULL;
     o.tls = tls_new(&tls_flags, &wrong);
     if (o.tls == NULL) {
@@ -221,13 +198,7 @@ int main(int argc, char **argv)
     }
     signal(SIGTERM, stop);
     struct bench_result result = {.latency = histogram_new()};
-    if (o.kind == BENCH_WATCH) {
-        bench_watch(&o, &result);
-    } else if (o.kind == BENCH_SNAPSHOT) {
-        bench_snapshot(&o, &result);
-    } else {
-        bench_calls(&o, &result);
-    }
+    bench_calls(&o, &result);
     print(argv[optind], &result);
     histogram_free(result.latency);
     tls_free(o.tls);

@@ -55,31 +55,9 @@ void bench_lease_request(struct buffer *out, int64_t ttl_s)
     put_number(out, 0x08, (uint64_t)ttl_s);
 }
 
-void bench_login_request(struct buffer *out, const char *user)
-{
-    const char *colon = strchr(user, ':');
-    put_bytes(out, 0x0a, user, (size_t)(colon - user));
-    put_bytes(out, 0x12, colon + 1, strlen(colon + 1));
-}
-
-void bench_range_request(struct buffer *out, uint64_t key, bool serializable)
+void bench_range_request(struct buffer *out, uint64_t key)
 {
     put_key(out, 0x0a, key);
-    if (serializable) {
-        put_number(out, 0x38, 1);
-    }
-}
-
-void bench_list_request(struct buffer *out, uint64_t limit, bool serializable)
-{
-    put_bytes(out, 0x0a, "/registry/bench/", 16);
-    put_bytes(out, 0x12, "/registry/bench0", 16);
-    if (limit > 0) {
-        put_number(out, 0x18, limit);
-    }
-    if (serializable) {
-        put_number(out, 0x38, 1);
-    }
 }
 
 /* What an API server does to update an object: if the version is not absurd then put, else get. */

@@ -1,4 +1,4 @@
-"""What the rows share: a filled server, others who put meanwhile, the wait until a server rests, a cold store."""
+"""What the rows share: a filled server, others who put meanwhile, the wait until a server rests."""
 
 import base64
 import glob
@@ -9,8 +9,7 @@ import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "../.."), os.path.dirname(HERE)]
-from harness import cold
-from server import LOAD, ROOT, Server, fail, json, load, tool
+from server import LOAD, ROOT, Server, fail, json, load
 
 UNLIMITED = "--quota-backend-bytes=%d" % (64 << 30)
 OTHERS = 10 ** 12  # the first key of those who put beside what is measured
@@ -89,60 +88,7 @@ class Others:
         self.p99_ms, self.longest_ms = result["p99_us"] / 1000, result["max_us"] / 1000
 
 
-def calm(server):
-    """Waits until the machine has got over what was done to prepare a row: it goes on for a while with memory and blocks that
-    were freed. Gives what others wait then, 99 % of them."""
-    os.sync()
-    for _ in range(8):
-        with Others(server) as others:
-            time.sleep(2.5)
-        if others.p99_ms < 5:
-            break
-    return others.p99_ms
-
-
-def beside(server, name, work):
-    """Figures of a work beside which others put."""
-    yield name + ": others before it, 99 % below", "ms", calm(server)
-    if server.kind == "kedge":
-        server.turns()
-    cpu = server.cpu_seconds()
-    with Others(server) as others:
-        took = timed(work)
-        rest(server, busy=0.4)  # what comes behind the answer counts too; the puts themselves take less
-    yield name, "s", took
-    yield name + ": CPU, with the puts'", "s", server.cpu_seconds() - cpu
-    yield name + ": others, 99 % below", "ms", others.p99_ms, 50
-    if server.kind == "kedge":
-        yield from turns(server, name + ": ")
-
-
 def turns(server, name=""):
     figures = server.turns()
     yield name + "longest turn, CPU", "ms", figures["longest-us"] / 1000, 2
     yield name + "turns above 2 ms", "of 1,000", figures["above-2ms"] * 1000 / figures["turns"]
-
-
-def timed(work):
-    begun = time.monotonic()
-    work()
-    return time.monotonic() - begun
-
-
-def run(kind, program, server, *arguments):
-    """One of the server's own clients, which must succeed."""
-    done = subprocess.run([tool(kind, program), "--endpoints=" + server.endpoint, "--command-timeout=3600s", *arguments],
-                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, check=False)
-    if done.returncode != 0:
-        fail("%s: %s" % (" ".join(arguments), done.stderr.decode(errors="replace")[-500:]))
-
-
-# --- pages that are not in memory -------------------------------------------------------------------------------------
-
-
-def cool(server, path):
-    """Takes a file's pages out of memory while the server has it mapped."""
-    try:
-        cold.cool(server.process.pid, path)
-    except OSError as error:
-        fail("%s (needs root)" % error)

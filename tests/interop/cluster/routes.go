@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +18,9 @@ import (
 
 // allowRules lets other rules take precedence over the table of local addresses.
 var allowRules = sync.OnceValue(func() error {
+	if first, err := exec.Command("ip", "rule", "show", "pref", "0").Output(); err == nil && len(first) == 0 {
+		return nil // an earlier process in this namespace has done it
+	}
 	return errors.Join(ip("rule", "add", "pref", "100", "lookup", "local"), ip("rule", "del", "pref", "0"))
 })
 
@@ -42,10 +46,19 @@ func Hide(nodes []*Node) (reveal func() error, err error) {
 	return addRules(rules)
 }
 
-// DelayPeers delays each packet between the members by half of the round trip. It uses a TUN device, because many kernels lack
-// netem, and because a TCP proxy would accept connections for a member that is down.
+// DelayPeers delays each packet between the members by half of the round trip.
 func (c *Cluster) DelayPeers(roundTrip time.Duration) (stop func(), err error) {
-	table := port(c.Nodes()[0].Peer) // a number that no other cluster has
+	var peers []string
+	for _, n := range c.Nodes() {
+		peers = append(peers, n.Peer)
+	}
+	return Delay(peers, roundTrip)
+}
+
+// Delay delays each packet to and from these listening addresses by half of the round trip. It uses a TUN device, because many
+// kernels lack netem, and because a TCP proxy would accept connections for a member that is down.
+func Delay(addresses []string, roundTrip time.Duration) (stop func(), err error) {
+	table := port(addresses[0]) // a number that no other cluster has
 	device, err := openTUN("delay" + table)
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a TUN device: %w", err)
@@ -57,12 +70,12 @@ func (c *Cluster) DelayPeers(roundTrip time.Duration) (stop func(), err error) {
 		ip("link", "set", name, "mtu", fmt.Sprint(maxPacketBytes), "up"),
 		ip("route", "add", "default", "dev", name, "src", "127.0.0.1", "table", table))
 	var rules []string
-	for _, n := range c.Nodes() {
-		rules = append(rules, "sport "+port(n.Peer)+" lookup "+table, "dport "+port(n.Peer)+" lookup "+table)
+	for _, address := range addresses {
+		rules = append(rules, "sport "+port(address)+" lookup "+table, "dport "+port(address)+" lookup "+table)
 	}
 	remove, failed := addRules(rules)
 	stop = func() { _ = remove(); device.Close() }
-	if err := errors.Join(err, failed, checkDelay(c.Nodes()[0].Peer, roundTrip)); err != nil {
+	if err := errors.Join(err, failed, checkDelay(addresses[0], roundTrip)); err != nil {
 		stop()
 		return nil, err
 	}
@@ -77,7 +90,7 @@ func checkDelay(address string, roundTrip time.Duration) error {
 	}
 	defer conn.Close()
 	if took := time.Since(start); took < roundTrip {
-		return fmt.Errorf("a handshake with a peer port took %s, although the round trip should be %s", took, roundTrip)
+		return fmt.Errorf("a handshake with a delayed port took %s, although the round trip should be %s", took, roundTrip)
 	}
 	return nil
 }

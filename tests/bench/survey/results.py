@@ -1,0 +1,64 @@
+"""The survey's targets, and its table."""
+
+import collections
+import statistics
+from collections.abc import Iterator
+
+SIZES = {"N": 0.1, "10N": 1.0}
+TIME, CPU = 0, 1  # the fields of a sample
+MAX_GROWTH = 15
+# The ratios to etcd that differ from 1. docs/reference/performance.md explains those above 1, in "Where kedge gains little".
+LIMITS = {
+    ("20,000 puts, 1,000 clients", CPU): 0.25,
+    ("20,000 gets, 1,000 clients", CPU): 0.25,
+    ("Restart, catch up by snapshot", TIME): 1.5,
+}
+
+
+class Row:
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.samples: dict[tuple[str, str], list[tuple[float, float]]] = collections.defaultdict(list)  # by store and size
+
+    def values(self, kind: str, size: str, field: int) -> list[float]:
+        return [sample[field] for sample in self.samples[kind, size] if sample[field] > 0]
+
+    def ratio(self, size: str, field: int) -> float | None:
+        """The median of the rounds' ratios, or None if etcd has no such figure."""
+        ratios = [own / etcd for own, etcd in zip(self.values("kedge", size, field), self.values("etcd", size, field))]
+        return statistics.median(ratios) if ratios else None
+
+    def growth(self) -> float | None:
+        small, large = (self.values("kedge", size, CPU) for size in SIZES)
+        return statistics.median(large) / statistics.median(small) if small and large else None
+
+    def worst(self) -> float:
+        return max(self.ratio(size, field) or 0 for size in SIZES for field in (TIME, CPU))
+
+    def misses(self) -> Iterator[str]:
+        for size in SIZES:
+            for field, label in ((TIME, "time"), (CPU, "CPU")):
+                ratio, limit = self.ratio(size, field), LIMITS.get((self.name, field), 1.0)
+                if ratio is None or ratio <= limit:
+                    continue
+                # Both stores wait for the same disk and network, so a time counts only if it is outside the spread of the rounds.
+                if field == CPU or min(self.values("kedge", size, field)) > limit * max(self.values("etcd", size, field)):
+                    yield f"{self.name}: {label} at {size} is {ratio:.2f} of etcd's, and the limit is {limit:g}"
+        if (growth := self.growth() or 0) > MAX_GROWTH:
+            yield f"{self.name}: CPU at 10N is {growth:.1f} times that at N, and the limit is {MAX_GROWTH}"
+
+    def line(self) -> str:
+        times, growth = self.values("kedge", "10N", TIME), self.growth()
+        ms = 1000 * statistics.median(times or [0])
+        cells = [self.name, "" if not times else f"{ms:.2g}" if ms < 10 else f"{ms:,.0f}"]
+        for field in (TIME, CPU):
+            ratios = filter(None, (self.ratio(size, field) for size in SIZES))
+            cells.append("/".join(f"{ratio:.2f}" if ratio >= 0.01 else f"{ratio:.1g}" for ratio in ratios))
+        return f"| {' | '.join([*cells, f'{growth:.1f}' if growth else ''])} |"
+
+
+def table(groups: dict[str, list[Row]]) -> str:
+    lines = ["| Operation | kedge, ms | Time ratio | CPU ratio | Growth |", "|---|--:|--:|--:|--:|"]
+    for title, rows in groups.items():
+        lines += [f"| **{title}** |||||", *(row.line() for row in rows)]
+    return "\n".join(lines)
