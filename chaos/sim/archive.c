@@ -240,7 +240,7 @@ static void restore(struct sim *s, const struct backup_lineage *lineage, const s
     struct sim_archive *a = s->archive;
     struct arena arena = {0};
     struct backup_plan plan;
-    int64_t more = backup_reach(lineage, backup, NULL).end.revision - backup->revision;
+    int64_t more = backup_reach(lineage, backup).end.revision - backup->revision;
     const struct backup_restore_goal aim = {.revision = backup->revision +
                                                         (int64_t)random_below(&a->random, (uint64_t)more + 1)};
     struct backup_rebuild rebuild = {.store = &a->store, .plan = &plan};

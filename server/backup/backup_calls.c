@@ -102,7 +102,7 @@ static void add_backups(Kedgepb__BackupListResponse *response, struct arena *are
 {
     for (size_t i = 0; i < lineage->backup_count; i++) {
         Kedgepb__BackupNote *message = message_of(arena, &lineage->backups[i]);
-        struct backup_reach reach = backup_reach(lineage, &lineage->backups[i], NULL);
+        struct backup_reach reach = backup_reach(lineage, &lineage->backups[i]);
         message->log_time = reach.count > 0 ? reach.end.time_s : 0;
         message->log_revision = reach.count > 0 ? reach.end.revision : 0;
         response->backups[response->n_backups++] = message;

@@ -30,7 +30,7 @@ static const char *report_catalog(struct member *member, const struct start *sta
     if (wrong != NULL) {
         return wrong;
     }
-    const struct backup_point end = backup_reach(plan.lineage, plan.backup, NULL).end;
+    const struct backup_point end = backup_reach(plan.lineage, plan.backup).end;
     const char *command = advice_restore_command(arena, member->config, member->config->backup_dir);
     log_warn("a restore from the backup directory is possible, but is never automatic",
              log_str("backup", plan.backup->name), log_int("restored-revision", end.revision),

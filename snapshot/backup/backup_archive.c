@@ -2,7 +2,6 @@
 #include "snapshot/backup/backup_archive.h"
 
 #include "base/error.h"
-#include "snapshot/backup/backup_plan.h"
 #include "snapshot/backup/backup_proof.h"
 #include "snapshot/stream/zstd.h"
 #include <inttypes.h>
@@ -74,7 +73,7 @@ static void inspect(struct backup_archive *a, const struct backup_lineage *linea
 {
     const struct backup_manifest *backup = backup_lineage_newest_good(lineage);
     const struct backup_tips tips = backup_tips_of(lineage);
-    uint64_t reached = backup != NULL ? backup_reach(lineage, backup, NULL).end.index : 0;
+    uint64_t reached = backup != NULL ? backup_reach(lineage, backup).end.index : 0;
     if (lineage != NULL) {
         find_end(a, lineage, backup);
     }

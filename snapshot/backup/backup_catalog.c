@@ -1,6 +1,7 @@
 /* Builds the catalog of a backup destination from its listing and its manifests. */
 #include "snapshot/backup/backup_catalog.h"
 
+#include "base/check.h"
 #include "base/error.h"
 #include "snapshot/backup/backup_legacy.h"
 #include <stdio.h>
@@ -144,6 +145,11 @@ static void sort_into_lineages(struct backup_catalog *catalog, struct files *fil
         }
         extend(lineage, (struct backup_point){segment->last.index, segment->revision, segment->time_s});
     }
+    for (size_t i = 0; i < catalog->count; i++) {
+        struct backup_lineage *lineage = &catalog->lineages[i];
+        lineage->reaches = backup_reach_all(&catalog->arena, lineage->backups, lineage->backup_count, lineage->segments,
+                                            lineage->segment_count);
+    }
     if (catalog->count > 1) {
         qsort(catalog->lineages, catalog->count, sizeof *catalog->lineages, compare_lineages);
     }
@@ -205,4 +211,11 @@ const struct backup_manifest *backup_lineage_newest_good(const struct backup_lin
         }
     }
     return NULL;
+}
+
+struct backup_reach backup_reach(const struct backup_lineage *lineage, const struct backup_manifest *backup)
+{
+    const size_t at = (size_t)(backup - lineage->backups);
+    CHECK(at < lineage->backup_count);
+    return lineage->reaches[at];
 }

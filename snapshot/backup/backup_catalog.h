@@ -4,7 +4,7 @@
 #ifndef SNAPSHOT_BACKUP_BACKUP_CATALOG_H
 #define SNAPSHOT_BACKUP_BACKUP_CATALOG_H
 
-#include "snapshot/backup/backup_segment.h"
+#include "snapshot/backup/backup_reach.h"
 
 struct backup_lineage {
     /* The ID and, if there is a manifest, the origin. Files of older releases get a lineage too (backup_legacy.h). */
@@ -15,7 +15,8 @@ struct backup_lineage {
     size_t backup_count;
     struct backup_segment *segments; /* sorted by first entry */
     size_t segment_count;
-    struct backup_point end; /* the highest index, revision and time that any of its files has */
+    const struct backup_reach *reaches; /* one for each backup */
+    struct backup_point end;            /* the highest index, revision and time that any of its files has */
 };
 
 struct backup_catalog {
@@ -38,5 +39,8 @@ const struct backup_lineage *backup_catalog_lineage(const struct backup_catalog 
 const struct backup_manifest *backup_catalog_backup(const struct backup_catalog *catalog, const char *name,
                                                     const struct backup_lineage **lineage);
 const struct backup_manifest *backup_lineage_newest_good(const struct backup_lineage *lineage); /* may be NULL */
+
+/* How far the archive continues a backup, which must point into lineage->backups. */
+struct backup_reach backup_reach(const struct backup_lineage *lineage, const struct backup_manifest *backup);
 
 #endif

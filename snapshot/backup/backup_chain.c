@@ -129,20 +129,18 @@ static int verify_snapshot(struct backup_target *target, const struct backup_man
 static int verify_segments(struct backup_chain *chain, const struct backup_lineage *lineage,
                            const struct backup_manifest *backup, const atomic_bool *cancel, struct backup_verified *out)
 {
-    const struct backup_segment **segments = mem_alloc((lineage->segment_count + 1) * sizeof(void *));
-    size_t count = backup_reach(lineage, backup, segments).count;
+    const struct backup_reach reach = backup_reach(lineage, backup);
     uint64_t until = backup == lineage->backups ? UINT64_MAX : backup[-1].index;
     int error = 0;
     backup_chain_start(chain, backup);
-    for (size_t i = 0; i < count && error == 0 && chain->at.index < until; i++) {
-        bool opaque = segments[i]->sealed && chain->keys == NULL;
+    for (size_t i = 0; i < reach.count && error == 0 && chain->at.index < until; i++) {
+        bool opaque = reach.segments[i]->sealed && chain->keys == NULL;
         error = cancel != NULL && atomic_load(cancel) ? ERR_STOPPED
-                : opaque                              ? step_over(chain, segments[i])
-                                                      : backup_chain_read(chain, segments[i]);
+                : opaque                              ? step_over(chain, reach.segments[i])
+                                                      : backup_chain_read(chain, reach.segments[i]);
         out->segments += error == 0;
         out->encrypted += opaque;
     }
-    free(segments);
     return error;
 }
 
@@ -151,7 +149,7 @@ int backup_chain_verify(struct backup_store *store, const struct backup_lineage 
                         struct backup_verified *out)
 {
     struct backup_chain chain = {.store = store, .keys = keys};
-    uint64_t first, last;
+    const struct backup_reach reach = backup_reach(lineage, backup);
     *out = (struct backup_verified){0};
     int error = verify_snapshot(store->target, backup, keys, cancel, out);
     if (error != 0) {
@@ -159,10 +157,10 @@ int backup_chain_verify(struct backup_store *store, const struct backup_lineage 
         return error;
     }
     error = verify_segments(&chain, lineage, backup, cancel, out);
-    if (error == 0 && backup_missing_after(lineage, backup, &first, &last)) {
+    if (error == 0 && reach.missing_first != 0) {
         snprintf(store->reason, sizeof store->reason,
                  "the WAL archive after %s has a gap: entries %" PRIu64 " to %" PRIu64 " are missing", backup->name,
-                 first, last);
+                 reach.missing_first, reach.missing_last);
         error = ERR_CORRUPT_DATA;
     }
     return error;

@@ -6,7 +6,7 @@
 
 #define CLOCK_SKEW_S 2 /* between the member that archived a segment and the one that took a backup */
 
-/* The files with one cluster ID. */
+/* The files with one cluster ID, sorted by time. */
 struct cluster {
     struct backup_manifest **backups;
     struct backup_segment **segments;
@@ -18,15 +18,29 @@ static bool is_behind_backup(const struct backup_manifest *backup, const struct 
     return backup->revision < earlier->revision || (backup->index != 0 && backup->index < earlier->index);
 }
 
+static size_t segments_before(const struct cluster *cluster, int64_t time_s)
+{
+    size_t low = 0, high = cluster->segment_count;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if (cluster->segments[middle]->time_s < time_s) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
 /* True if a segment that was written between since_s and the backup is ahead of the backup, or contradicts it. */
 static bool is_behind_archive(const struct backup_manifest *backup, const struct cluster *cluster, int64_t since_s)
 {
-    for (size_t i = 0; i < cluster->segment_count && backup->index != 0; i++) {
+    const size_t end = segments_before(cluster, backup->time_s);
+    for (size_t i = segments_before(cluster, since_s); i < end && backup->index != 0; i++) {
         const struct backup_segment *segment = cluster->segments[i];
-        bool earlier = segment->time_s >= since_s && segment->time_s < backup->time_s;
         bool contradicts = backup->index < segment->first && backup->revision > segment->revision;
         bool ahead = backup->index < segment->last.index && segment->time_s + CLOCK_SKEW_S < backup->time_s;
-        if (earlier && (contradicts || ahead)) {
+        if (contradicts || ahead) {
             return true;
         }
     }
@@ -62,14 +76,20 @@ static void assign_backups(const struct cluster *cluster, uint64_t cluster_id)
 /* A segment belongs to the lineage of the last backup before it. */
 static void assign_segments(const struct cluster *cluster, uint64_t cluster_id)
 {
-    for (size_t i = 0; i < cluster->segment_count; i++) {
+    uint64_t lineage = cluster_id;
+    for (size_t i = 0, k = 0; i < cluster->segment_count; i++) {
         struct backup_segment *segment = cluster->segments[i];
-        segment->lineage = cluster_id;
-        for (size_t k = 0; k < cluster->backup_count && (k == 0 || cluster->backups[k]->time_s <= segment->time_s);
-             k++) {
-            segment->lineage = cluster->backups[k]->lineage.id;
+        while (k < cluster->backup_count && (k == 0 || cluster->backups[k]->time_s <= segment->time_s)) {
+            lineage = cluster->backups[k++]->lineage.id;
         }
+        segment->lineage = lineage;
     }
+}
+
+static int by_time(const void *left, const void *right)
+{
+    const struct backup_segment *a = *(struct backup_segment *const *)left, *b = *(struct backup_segment *const *)right;
+    return (a->time_s > b->time_s) - (a->time_s < b->time_s);
 }
 
 static void assign_cluster(uint64_t cluster_id, const struct cluster *legacy)
@@ -86,6 +106,7 @@ static void assign_cluster(uint64_t cluster_id, const struct cluster *legacy)
             cluster.segments[cluster.segment_count++] = legacy->segments[i];
         }
     }
+    qsort(cluster.segments, cluster.segment_count, sizeof(void *), by_time);
     assign_backups(&cluster, cluster_id);
     assign_segments(&cluster, cluster_id);
     free(cluster.backups);

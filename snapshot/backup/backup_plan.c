@@ -35,55 +35,6 @@ int64_t backup_cut_complete_s(const struct backup_manifest *backup, int64_t aim_
 
 /* --- what can be restored ----------------------------------------------------------------------------------------- */
 
-struct backup_reach backup_reach(const struct backup_lineage *lineage, const struct backup_manifest *backup,
-                                 const struct backup_segment **segments)
-{
-    struct backup_reach reach = {.end = {backup->index, backup->revision, backup_manifest_state_s(backup)}};
-    struct backup_point *end = &reach.end;
-    for (size_t i = 0; i < lineage->segment_count && backup->index > 0; i++) {
-        const struct backup_segment *segment = &lineage->segments[i];
-        if (segment->last.index <= end->index) {
-            continue;
-        }
-        if (segment->first > end->index + 1) {
-            break;
-        }
-        end->index = segment->last.index;
-        end->revision = segment->revision > end->revision ? segment->revision : end->revision;
-        end->time_s = segment->time_s > end->time_s ? segment->time_s : end->time_s;
-        if (segments != NULL) {
-            segments[reach.count] = segment;
-        }
-        reach.count++;
-    }
-    /* A later backup with nothing new in it shows that nothing was written until then. */
-    for (size_t i = 0; i < lineage->backup_count && backup->index > 0; i++) {
-        const struct backup_manifest *other = &lineage->backups[i];
-        if (other->index >= backup->index && other->index <= end->index && other->state_s - 1 > end->time_s) {
-            end->time_s = other->state_s - 1;
-        }
-    }
-    return reach;
-}
-
-bool backup_missing_after(const struct backup_lineage *lineage, const struct backup_manifest *backup, uint64_t *first,
-                          uint64_t *last)
-{
-    uint64_t next_backup = UINT64_MAX, reached = backup_reach(lineage, backup, NULL).end.index;
-    for (size_t i = 0; i < lineage->backup_count && lineage->backups[i].index > backup->index; i++) {
-        next_backup = lineage->backups[i].index;
-    }
-    for (size_t i = 0; i < lineage->segment_count && backup->index > 0; i++) {
-        const struct backup_segment *segment = &lineage->segments[i];
-        if (segment->first > reached + 1 && segment->last.index <= next_backup) {
-            *first = reached + 1;
-            *last = segment->first - 1;
-            return true;
-        }
-    }
-    return false;
-}
-
 static int by_start(const void *a, const void *b)
 {
     const struct backup_span *x = a, *y = b;
@@ -98,7 +49,7 @@ size_t backup_spans(const struct backup_lineage *lineage, struct backup_span *ou
         if (backup_manifest_is_good(backup)) {
             out[count++] =
                 (struct backup_span){.from_s = backup->state_s != 0 ? backup_manifest_since_s(backup) : backup->time_s,
-                                     .to_s = backup_reach(lineage, backup, NULL).end.time_s};
+                                     .to_s = backup_reach(lineage, backup).end.time_s};
         }
     }
     qsort(out, count, sizeof *out, by_start);
@@ -155,7 +106,7 @@ static const char *refuse(const struct planning *p)
             later = arena_printf(p->arena, "; the nearest later point is %s (%s)", point_text(p, start), backup->name);
         } else if (is_usable(p, backup) && earlier == NULL) {
             earlier = arena_printf(p->arena, "; the nearest earlier point is %s",
-                                   point_text(p, backup_reach(p->lineage, backup, NULL).end));
+                                   point_text(p, backup_reach(p->lineage, backup).end));
         }
     }
     return arena_printf(p->arena,
@@ -224,11 +175,12 @@ static bool plan_replay(const struct planning *p, struct backup_plan *out)
         if (!is_usable(p, backup) || !is_before(backup, p->aim)) {
             continue;
         }
-        struct backup_reach reach = backup_reach(p->lineage, backup, out->segments);
+        struct backup_reach reach = backup_reach(p->lineage, backup);
         if (reaches(reach.end, p->aim)) {
             bool exact = (p->aim.revision != 0 && p->aim.revision == backup->revision) ||
                          (p->aim.index != 0 && p->aim.index == backup->index);
             out->backup = backup;
+            out->segments = reach.segments;
             out->segment_count = exact ? 0 : reach.count;
             out->time_s = backup_manifest_state_s(backup);
             out->time_warning = backup_time_warning(p->arena, p->aim.time_s, complete_s(p, out, reach));
@@ -265,7 +217,7 @@ static const char *find_shortfall(const struct planning *p, const struct backup_
 {
     const struct backup_lineage *lineage = p->lineage;
     const struct backup_manifest *newest = &lineage->backups[0];
-    struct backup_point end = backup_reach(lineage, plan->backup, NULL).end;
+    struct backup_point end = backup_reach(lineage, plan->backup).end;
     /* The first release wrote no index. */
     if (end.index >= lineage->end.index && (end.index > 0 || end.revision >= newest->revision)) {
         return NULL;
@@ -295,10 +247,8 @@ const char *backup_plan_make(struct arena *arena, const struct backup_lineage *l
                              bool allow_incomplete, struct backup_plan *out)
 {
     const struct planning p = {.arena = arena, .lineage = lineage, .only = backup, .aim = aim};
-    *out = (struct backup_plan){.lineage = lineage,
-                                .segments = arena_alloc(arena, (lineage->segment_count + 1) * sizeof(void *)),
-                                .aim = aim,
-                                .allow_incomplete = allow_incomplete && backup_restore_goal_is_latest(aim)};
+    *out = (struct backup_plan){
+        .lineage = lineage, .aim = aim, .allow_incomplete = allow_incomplete && backup_restore_goal_is_latest(aim)};
     if (backup == NULL && backup_lineage_newest_good(lineage) == NULL) {
         return refuse_without_backup(&p);
     }

@@ -20,20 +20,6 @@ static inline bool backup_restore_goal_is_latest(struct backup_restore_goal aim)
     return aim.revision == 0 && aim.time_s == 0 && aim.index == 0;
 }
 
-/* How far the archive continues a backup without a gap. */
-struct backup_reach {
-    struct backup_point end;
-    size_t count; /* the number of segments up to `end` */
-};
-/* `segments` (may be NULL) receives the segments to replay. It must have space for all of the lineage's segments. */
-struct backup_reach backup_reach(const struct backup_lineage *lineage, const struct backup_manifest *backup,
-                                 const struct backup_segment **segments);
-
-/* Finds a gap in the archive between a backup and the next one, which retention never causes. Returns false if there is
- * none; otherwise *first and *last are the missing entries. */
-bool backup_missing_after(const struct backup_lineage *lineage, const struct backup_manifest *backup, uint64_t *first,
-                          uint64_t *last);
-
 /* An inclusive range of seconds that can all be restored. */
 struct backup_span {
     int64_t from_s, to_s;
@@ -44,7 +30,7 @@ size_t backup_spans(const struct backup_lineage *lineage, struct backup_span *ou
 struct backup_plan {
     const struct backup_lineage *lineage;
     const struct backup_manifest *backup;
-    const struct backup_segment **segments; /* in the arena; the replay may reach `aim` before the last one */
+    const struct backup_segment *const *segments; /* in the catalog; the replay may reach `aim` before the last one */
     size_t segment_count;
     struct backup_restore_goal aim;
     int64_t cut_revision; /* not 0: the point is in the backup's own history, at this revision */

@@ -40,31 +40,53 @@ static int remove_backups(struct backup_store *store, const struct backup_lineag
     return error;
 }
 
-/* True if the segment has entries between a backup that stays and the next backup. */
-static bool is_needed(const struct backup_segment *segment, const struct backup_lineage *lineage,
-                      const struct backup_age *ages)
+/* The entries between a backup that stays and the next backup. */
+struct needed {
+    uint64_t after, last;
+};
+
+static int by_start(const void *left, const void *right)
 {
+    const struct needed *a = left, *b = right;
+    return (a->after > b->after) - (a->after < b->after);
+}
+
+/* Stores the ranges in ascending order, and returns their number. */
+static size_t find_needed(const struct backup_lineage *lineage, const struct backup_age *ages, struct needed *out)
+{
+    size_t count = 0;
     uint64_t next = UINT64_MAX, index = UINT64_MAX;
     for (size_t i = 0; i < lineage->backup_count && lineage->backups[i].index > 0; i++) {
         next = lineage->backups[i].index < index ? index : next;
         index = lineage->backups[i].index;
-        if (ages[i].keep && segment->last.index > index && segment->first <= next) {
-            return true;
+        if (ages[i].keep) {
+            out[count++] = (struct needed){.after = index, .last = next};
         }
     }
-    return index == UINT64_MAX; /* without any backup yet, every segment is kept */
+    if (index == UINT64_MAX) { /* without any backup yet, every segment is kept */
+        out[count++] = (struct needed){.last = UINT64_MAX};
+    }
+    qsort(out, count, sizeof *out, by_start);
+    return count;
 }
 
 static int remove_segments(struct backup_store *store, const struct backup_lineage *lineage,
                            const struct backup_age *ages, struct backup_removal *removal)
 {
+    struct needed *needed = mem_alloc((lineage->backup_count + 1) * sizeof *needed);
+    const size_t count = ages != NULL ? find_needed(lineage, ages, needed) : 0;
     int error = 0;
-    for (size_t i = 0; i < lineage->segment_count && error == 0; i++) {
-        if (ages == NULL || !is_needed(&lineage->segments[i], lineage, ages)) {
-            error = remove_file(store, lineage->segments[i].name, removal);
+    for (size_t i = 0, at = 0; i < lineage->segment_count && error == 0; i++) {
+        const struct backup_segment *segment = &lineage->segments[i];
+        while (at < count && needed[at].last < segment->first) {
+            at++;
+        }
+        if (at == count || segment->last.index <= needed[at].after) {
+            error = remove_file(store, segment->name, removal);
             removal->segments += error == 0;
         }
     }
+    free(needed);
     return error;
 }
 

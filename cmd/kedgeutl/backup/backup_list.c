@@ -40,7 +40,7 @@ static bool ends_in_gap(const struct backup_lineage *lineage, struct backup_span
     for (size_t i = 0; i < lineage->backup_count; i++) {
         const struct backup_manifest *backup = &lineage->backups[i];
         if (backup_manifest_is_good(backup) && backup->index > 0 &&
-            backup_reach(lineage, backup, NULL).end.index >= lineage->end.index) {
+            backup_reach(lineage, backup).end.index >= lineage->end.index) {
             return false;
         }
     }
@@ -72,18 +72,18 @@ static const char *id_text(const struct listing *l, const struct backup_lineage 
 
 static void json_backup(struct listing *l, const struct backup_lineage *lineage, const struct backup_manifest *backup)
 {
-    struct backup_point end = backup_reach(lineage, backup, NULL).end;
-    uint64_t first, last;
+    struct backup_reach reach = backup_reach(lineage, backup);
     buffer_printf(&l->out, "{\"revision\":%" PRId64 ",\"storedSize\":%" PRIu64 ",\"untilRevision\":%" PRId64,
-                  backup->revision, backup->stored_size, end.revision);
+                  backup->revision, backup->stored_size, reach.end.revision);
     json_text(l, "name", backup->name);
     json_text(l, "time", backup_time_text(l->arena, backup->time_s));
-    json_text(l, "until", backup_time_text(l->arena, end.time_s));
+    json_text(l, "until", backup_time_text(l->arena, reach.end.time_s));
     json_text(l, "member", backup->member);
     json_text(l, "recipients", backup->recipients);
     json_text(l, "damage", backup->damage);
-    if (backup_missing_after(lineage, backup, &first, &last)) {
-        buffer_printf(&l->out, ",\"missingEntries\":{\"first\":%" PRIu64 ",\"last\":%" PRIu64 "}", first, last);
+    if (reach.missing_first != 0) {
+        buffer_printf(&l->out, ",\"missingEntries\":{\"first\":%" PRIu64 ",\"last\":%" PRIu64 "}", reach.missing_first,
+                      reach.missing_last);
     }
     buffer_printf(&l->out, "}");
 }
@@ -147,17 +147,16 @@ static void print_json(struct listing *l)
 static void add_backup(const struct listing *l, struct table *table, const struct backup_lineage *lineage,
                        const struct backup_manifest *backup)
 {
-    struct backup_reach reach = backup_reach(lineage, backup, NULL);
-    uint64_t first, last;
+    struct backup_reach reach = backup_reach(lineage, backup);
     const char **row = table_row(table);
     row[0] = printable(l->arena, backup->name);
     row[1] = arena_printf(l->arena, "%" PRId64, backup->revision);
     row[2] = human_bytes(l->arena, backup->stored_size);
     row[3] = reach.count == 0 ? "" : backup_time_text(l->arena, reach.end.time_s);
     row[4] = reach.count == 0 ? "" : arena_printf(l->arena, "%" PRId64, reach.end.revision);
-    row[5] = !backup_manifest_is_good(backup)                       ? printable(l->arena, backup->damage)
-             : backup_missing_after(lineage, backup, &first, &last) ? "WAL segment missing"
-                                                                    : "good";
+    row[5] = !backup_manifest_is_good(backup) ? printable(l->arena, backup->damage)
+             : reach.missing_first != 0       ? "WAL segment missing"
+                                              : "good";
 }
 
 static void print_gap(struct listing *l, int64_t from_s, int64_t until_s)

@@ -128,7 +128,7 @@ static const char *compare_backups(struct comparison *c, const char *error)
         c->backups.state = catalog->count > 1 ? BACKUPS_AMBIGUOUS : BACKUPS_UNREADABLE;
         return arena_printf(arena, "unknown: %s", error);
     }
-    const struct backup_point end = backup_reach(plan.lineage, plan.backup, NULL).end;
+    const struct backup_point end = backup_reach(plan.lineage, plan.backup).end;
     const struct backup_lineage *successor = backup_successor(catalog, plan.lineage);
     c->backups =
         (struct recovery_backups){plan.lineage->about.id == c->lineage ? BACKUPS_OWN_LINEAGE : BACKUPS_OTHER_LINEAGE,

@@ -129,20 +129,18 @@ static struct backup_point expect_whole(struct bed *bed, uint64_t full)
     const struct backup_lineage *lineage = read_lineage(bed, &catalog);
     const struct backup_manifest *note = &lineage->backups[lineage->backup_count - 1];
     assert_int_equal(note->index, full);
-    const struct backup_segment **chain = mem_alloc((lineage->segment_count + 1) * sizeof *chain);
-    struct backup_reach reach = backup_reach(lineage, note, chain);
+    struct backup_reach reach = backup_reach(lineage, note);
     struct walk walk = {.next = full + 1};
     for (size_t i = 0; i < reach.count; i++) {
         struct backup_content content;
         struct wal_metadata metadata;
         char *reason = NULL;
-        assert_int_equal(backup_segment_get(&bed->store, chain[i], NULL, &content), 0);
+        assert_int_equal(backup_segment_get(&bed->store, reach.segments[i], NULL, &content), 0);
         assert_int_equal(wal_excerpt_read(buffer_bytes(&content.segment), &metadata, expect_entry, &walk, &reason), 0);
         assert_int_equal(metadata.cluster_id, CLUSTER);
         backup_content_free(&content);
     }
     assert_int_equal(walk.next, reach.end.index + 1);
-    free(chain);
     backup_catalog_free(&catalog);
     return reach.end;
 }
@@ -472,8 +470,9 @@ static void test_a_backup_reaches_its_own_revision_whatever_the_next_piece_says(
     (void)state;
     struct backup_manifest note = {.index = 10, .revision = 20, .time_s = 1000};
     struct backup_segment chunk = {.first = 5, .last = {12, 1}, .revision = 19, .time_s = 999};
-    const struct backup_lineage lineage = {.backups = &note, .backup_count = 1, .segments = &chunk, .segment_count = 1};
-    struct backup_point reach = backup_reach(&lineage, &note, NULL).end;
+    struct arena arena = {0};
+    struct backup_point reach = backup_reach_all(&arena, &note, 1, &chunk, 1)->end;
+    arena_free(&arena);
     assert_int_equal(reach.index, 12);
     assert_int_equal(reach.revision, 20);
     assert_int_equal(reach.time_s, 1000);
