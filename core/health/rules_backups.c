@@ -12,6 +12,7 @@
 
 struct merged_backups {
     int64_t last_success, overdue_since;
+    bool has_schedule, has_archive;
     struct member_set without_destination;
     struct member_view *failed;   /* the member with the newest failure, unless a backup succeeded since */
     struct member_view *archiver; /* a member whose last attempt to archive failed */
@@ -37,6 +38,8 @@ static bool is_archiving(const struct cluster_view *view, const struct member_vi
 static void merge_member(const struct cluster_view *view, struct member_view *member, struct merged_backups *all)
 {
     const Kedgepb__Backups *backups = member->vitals->backups;
+    all->has_schedule |= *backups->schedule != '\0';
+    all->has_archive |= backups->archive_enabled;
     if (*backups->error != '\0' && backups->last_failure >= all->last_success &&
         (all->failed == NULL || backups->last_failure > all->failed->vitals->backups->last_failure)) {
         all->failed = member;
@@ -137,6 +140,13 @@ void check_backups(struct report *report)
         finding->severity = KEDGEPB__SEVERITY__CRITICAL;
         finding->sentence =
             view_printf(view, "%s The last good backup is %s old.", finding->sentence, view_duration(view, age_s));
+    } else if (all.has_archive && !all.has_schedule && age_s >= STALE_BACKUP_S) {
+        /* Only a warning, because the archive still has every write. */
+        report_finding(report, FINDING_BACKUP_OVERDUE, view_select(view, NULL),
+                       view_printf(view,
+                                   "The last backup is %s old and none is scheduled, so the WAL archive is not pruned.",
+                                   view_duration(view, age_s)),
+                       "set --backup-schedule on every member, or run kedgectl backup now daily");
     } else if (age_s >= OLD_BACKUP_S) {
         const char *age = view_printf(view, "last backup is %" PRId64 " hours old", age_s / 3600);
         report_remark(report, view_printf(view, "the %s", age), view_printf(view, "The %s.", age));

@@ -118,6 +118,9 @@ void check_backup_destination(struct config *c)
     if (*c->backup_schedule == '\0') {
         report_note("there is no --backup-schedule, so backups are taken only on request");
     }
+    if (*c->backup_schedule == '\0' && c->backup_log_ns != 0) {
+        report_note("the WAL archive is pruned only after a backup, so it keeps growing unless you request backups");
+    }
     if (*c->backup_encrypt == '\0') {
         report_note("there is no --backup-encrypt, so backups are not encrypted");
     }

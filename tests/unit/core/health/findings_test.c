@@ -798,6 +798,28 @@ static void test_past_problems_are_no_findings(void **state)
     expect("", "Healthy.");
 }
 
+static void set_backups(int64_t age_s, bool archive_enabled)
+{
+    for (size_t i = 0; i < count; i++) {
+        m[i].backups.last_success = NOW - age_s;
+        m[i].backups.archive_enabled = archive_enabled;
+    }
+}
+
+static void test_an_archive_without_regular_backups_is_a_warning(void **state)
+{
+    (void)state;
+    set_backups(3 * DAY, true);
+    expect("backup-overdue/warning/", "3 days old and none is scheduled, so the WAL archive is not pruned.");
+    set_backups(DAY, true);
+    expect("", "Healthy.");
+    set_backups(3 * DAY, true);
+    m[B].backups.schedule = "@weekly";
+    expect("", "Healthy; the last backup is 72 hours old.");
+    set_backups(3 * DAY, false);
+    expect("", "Healthy; the last backup is 72 hours old.");
+}
+
 static void test_a_restricted_viewer_sees_the_finding_without_the_bucket(void **state)
 {
     (void)state;
@@ -918,6 +940,7 @@ int main(void)
         cmocka_unit_test_setup(test_sentences_name_the_right_thing, set_up),
         cmocka_unit_test_setup(test_a_joining_member_is_no_partition, set_up),
         cmocka_unit_test_setup(test_past_problems_are_no_findings, set_up),
+        cmocka_unit_test_setup(test_an_archive_without_regular_backups_is_a_warning, set_up),
         cmocka_unit_test_setup(test_a_restricted_viewer_sees_the_finding_without_the_bucket, set_up),
         cmocka_unit_test_setup(test_gates, set_up),
         cmocka_unit_test_setup(test_a_safe_stop_needs_a_new_entry_on_a_quorum, set_up),
