@@ -9,14 +9,17 @@
 #define DISK_FULL_RETRY_MS 1000
 #define FULL_HURRY 4 /* a full batch waits 1/FULL_HURRY of the interval, which leaves the disk some idle time */
 #define REPACK_SLICE_BYTES ((size_t)1 << 20)
-#define SMALL_BATCH_BYTES ((size_t)4 << 20)
 #define SMALL_BATCH_MS 10000
-#define QUOTA_MARGIN_BYTES (4 * SMALL_BATCH_BYTES) /* more than the commit of a small batch adds to the file */
+#define QUOTA_MARGIN_BYTES (4 * COMMIT_LIMIT_MAX_BYTES) /* more than the commit of a small batch adds to the file */
+#define BUSY_MS 1000                                    /* after a client's write, more are expected for this long */
+/* What a page that deletes touch counts toward the commit limit. Many such pages are only read or freed. */
+#define DELETE_PAGE_BYTES 2048
 
 void batches_init(struct core *core, uint64_t checkpoint_index)
 {
     core->checkpoints.index = checkpoint_index;
     list_init(&core->commits.job.node);
+    commit_limit_init(&core->commits.limit);
     /* The last run may have ended between a downgrade and its checkpoint (core/member/etcd_version.h). */
     if (core->config.explicit_checkpoints && version_cluster_at_least(core->kv, VERSION_MAJOR, VERSION_OLDEST_MINOR) &&
         !version_cluster_at_least(core->kv, VERSION_MAJOR, VERSION_MINOR)) {
@@ -57,8 +60,14 @@ void batches_entry_applied(struct core *core, const Etcdserverpb__InternalRaftRe
     bool keys_or_leases = request != NULL && (request->txn != NULL || request->put != NULL ||
                                               request->delete_range != NULL || request->lease_grant != NULL ||
                                               request->lease_revoke != NULL || request->lease_checkpoint != NULL);
-    if (!keys_or_leases) {
+    if (keys_or_leases) {
+        core->commits.busy_until_ms = core->now_ms + BUSY_MS;
+    } else {
         batches_do_not_defer(core);
+    }
+    /* The limit may have grown while commits appended to the file. From now on they write to scattered pages. */
+    if (request != NULL && request->compaction != NULL) {
+        commit_limit_restart(&core->commits.limit, core->now_ms);
     }
 }
 
@@ -199,12 +208,35 @@ static bool background_work_waits(const struct core *core)
 static bool may_defer(const struct core *core)
 {
     if (!core->config.defer_small_batches || core->now_ms >= core->commits.since_ms + SMALL_BATCH_MS ||
-        kv_pending_bytes(core->kv) >= SMALL_BATCH_BYTES || kv_batch_full(core->kv)) {
+        kv_pending_bytes(core->kv) >= core->commits.limit.bytes || kv_batch_full(core->kv)) {
         return false;
     }
     const struct kv_stats stats = kv_stats(core->kv);
     return stats.stored_index >= core->commits.urgent_index && !space_is_tight(core, &stats) &&
            !background_work_waits(core);
+}
+
+/* Compaction and repacking keep to the commit limit while clients write, unless their result is needed soon. */
+static bool paces_background_work(const struct core *core)
+{
+    if (!core->config.defer_small_batches || core->now_ms >= core->commits.busy_until_ms ||
+        !list_empty(&core->compaction.waiting) || !list_empty(&core->defragment.waiting)) {
+        return false;
+    }
+    const struct kv_stats stats = kv_stats(core->kv);
+    return core->commits.limit.bytes < COMMIT_LIMIT_MAX_BYTES && !space_is_tight(core, &stats);
+}
+
+size_t batches_compaction_budget(struct core *core)
+{
+    size_t budget = core_budget(core);
+    if (!kv_compact_deleting_last(core->kv) || !paces_background_work(core)) {
+        return budget;
+    }
+    /* Whatever the limit, pages must be freed faster than the clients fill them. */
+    size_t written = kv_pending_bytes(core->kv), limit = core->commits.limit.bytes;
+    size_t allowed = (written > limit ? written : limit) / DELETE_PAGE_BYTES, pages = kv_pending_delete_pages(core->kv);
+    return pages >= allowed ? 0 : allowed - pages < budget ? allowed - pages : budget;
 }
 
 static void commit(struct core *core)
@@ -231,6 +263,9 @@ static void commit(struct core *core)
     core->commits.job.owner = core;
     core->commits.job.done = committed;
     core->commits.out = true;
+    commit_limit_begin(&core->commits.limit,
+                       kv_pending_bytes(core->kv) + kv_pending_delete_pages(core->kv) * DELETE_PAGE_BYTES,
+                       core->now_ms);
     save_commit(core);
     core_job_start(core, &core->commits.job);
 }
@@ -254,32 +289,50 @@ static void repack(struct core *core)
         core->repacks.wanted = true;
         core->repacks.job.repack.cursor.len = 0;
     }
+    if (core->now_ms < core->repacks.due_ms) {
+        return;
+    }
+    core->repacks.due_ms = 0;
     if (!core->repacks.wanted || core->repacks.out || core->commits.out || core->stopping || install_holds(core) ||
         defragment_holds(core)) {
         return;
     }
+    size_t bytes = REPACK_SLICE_BYTES;
+    if (paces_background_work(core)) {
+        bytes = core->commits.limit.bytes < bytes ? core->commits.limit.bytes : bytes;
+        core->repacks.due_ms = core->now_ms + core->config.batch_interval_ms;
+    }
     core->repacks.job.kind = CORE_REPACK;
     core->repacks.job.owner = core;
     core->repacks.job.done = repacked;
-    core->repacks.job.repack.budget_bytes = REPACK_SLICE_BYTES;
+    core->repacks.job.repack.budget_bytes = bytes;
     core->repacks.out = true;
     core_job_start(core, &core->repacks.job);
 }
 
 void batches_slice(struct core *core)
 {
+    if (!core->commits.out) {
+        commit_limit_idle(&core->commits.limit, core->now_ms);
+    }
     defragment_patience(core);
     commit(core);
     repack(core);
     defragment_slice(core);
 }
 
-uint64_t batches_deadline(const struct core *core)
+static uint64_t commit_deadline(const struct core *core)
 {
     if (core->commits.due_ms == 0 || commit_blocked(core)) {
         return UINT64_MAX;
     }
     return core->commits.due_ms > core->commits.retry_ms ? core->commits.due_ms : core->commits.retry_ms;
+}
+
+uint64_t batches_deadline(const struct core *core)
+{
+    uint64_t at = commit_deadline(core);
+    return core->repacks.due_ms != 0 && core->repacks.due_ms < at ? core->repacks.due_ms : at;
 }
 
 bool batches_idle(const struct core *core)

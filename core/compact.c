@@ -72,6 +72,20 @@ void core_wait_compacted(struct core *core, struct core_request *request, int64_
     list_push_back(&core->compaction.waiting, &request->node);
 }
 
+static bool step(struct core *core)
+{
+    size_t budget = batches_compaction_budget(core);
+    if (budget == 0) {
+        return false;
+    }
+    uint64_t begun_ns = core_clock_ns(core);
+    int progress = kv_compact_step(core->kv, budget);
+    CHECK(progress >= 0, "%s", error_name(progress));
+    histogram_observe(&core->times.compaction_slices, core_clock_ns(core) - begun_ns);
+    backend_applied(core);
+    return progress == KV_MORE;
+}
+
 bool compact_slice(struct core *core)
 {
     bool more = false, was_waiting = core->compaction.check_ms != 0;
@@ -97,12 +111,7 @@ bool compact_slice(struct core *core)
         if (kv_compact_backlogged(core->kv)) {
             batches_hurry(core); /* the end of that commit wakes the loop */
         } else if (!core->stopping) {
-            uint64_t begun_ns = core_clock_ns(core);
-            int progress = kv_compact_step(core->kv, core_budget(core));
-            CHECK(progress >= 0, "%s", error_name(progress));
-            histogram_observe(&core->times.compaction_slices, core_clock_ns(core) - begun_ns);
-            backend_applied(core);
-            more = progress == KV_MORE;
+            more = step(core);
         }
         break;
     }

@@ -230,6 +230,8 @@ void batches_init(struct core *core, uint64_t checkpoint_index);
 void batches_free(struct core *core);
 void backend_replaced(struct core *core, uint64_t index); /* a snapshot at this index has replaced the backend */
 void batches_slice(struct core *core);
+/* The budget for a compaction's next slice. 0 = wait for the next commit. */
+size_t batches_compaction_budget(struct core *core);
 void backend_applied(struct core *core);            /* schedules a commit of what was applied */
 static inline void batches_hurry(struct core *core) /* asks for a commit now */
 {

@@ -3,6 +3,7 @@
 #ifndef CORE_PARTS_IMPL_H
 #define CORE_PARTS_IMPL_H
 
+#include "core/commit_limit.h"
 #include "core/core.h"
 #include "core/unapplied.h"
 #include "kv/lease/lease.h"
@@ -129,6 +130,7 @@ struct saves {
     /* For core_stats.syncs: the saves in progress, those that finished since the last turn, and the sum of the start
      * times of the finished ones. */
     uint64_t out, ended, ended_begun_ns;
+    uint64_t first_ended_begun_ms; /* when the oldest of the `ended` saves began */
 };
 
 /* updates.c: the job that reads evicted entries back from the WAL. */
@@ -172,6 +174,8 @@ struct commits {
     uint64_t since_ms;     /* when the batch began to wait */
     uint64_t urgent_index; /* the last entry whose commit must not be deferred */
     bool given_up;         /* the last commit failed on a full disk during shutdown */
+    struct commit_limit limit;
+    uint64_t busy_until_ms; /* clients count as writing until then */
 };
 
 /* batches.c */
@@ -187,6 +191,7 @@ struct checkpoints {
 struct repacks {
     struct core_job job;
     bool out, wanted;
+    uint64_t due_ms; /* the next slice waits until then; 0 = no wait */
 };
 
 /* index_cache.c */

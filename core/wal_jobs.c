@@ -47,7 +47,9 @@ static void saved(struct core_job *job)
     struct core_save *save = &job->save;
     CHECK(job->error == 0 || (job->error == ERR_STOPPED && core->stopping));
     note_logged(core, save);
-    core->saves.ended++;
+    if (core->saves.ended++ == 0) {
+        core->saves.first_ended_begun_ms = save->begun_ms;
+    }
     core->saves.ended_begun_ns += save->begun_ns;
     core->stats.syncs.since_ms = --core->saves.out == 0 ? 0 : save->begun_ms; /* the next save started no earlier */
     for (size_t i = 0; i < save->count; i++) {
@@ -139,6 +141,9 @@ void save_forget_commit(struct core *core)
 
 void save_stamp(struct core *core)
 {
+    if (core->saves.ended > 0) {
+        commit_limit_saved(&core->commits.limit, core->saves.first_ended_begun_ms, core->now_ms);
+    }
     core->stats.syncs.count += core->saves.ended;
     core->stats.syncs.ns += core->saves.ended * core->clock_ns - core->saves.ended_begun_ns;
     core->saves.ended = core->saves.ended_begun_ns = 0;

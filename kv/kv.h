@@ -159,6 +159,8 @@ int64_t kv_compact_revision(const struct kv *kv);
 uint64_t kv_applied_index(const struct kv *kv);
 /* Memory of the changes that are not committed yet, except for a bulk delete's. Apply should pause above 64 MiB. */
 size_t kv_pending_bytes(const struct kv *kv);
+/* An estimate of the pages that a compaction's uncommitted deletes touch. Each delete adds at most one. */
+size_t kv_pending_delete_pages(const struct kv *kv);
 
 struct lease_table *kv_leases(struct kv *kv); /* the core drives keepalives, expiry and promotion */
 
@@ -392,6 +394,8 @@ void kv_compact_hashed(struct kv *kv, bool ok, uint32_t hash);
 int kv_compact_step(struct kv *kv, size_t budget);
 /* Are enough deletes queued to keep the backend busy? More of them would only delay later writes. */
 bool kv_compact_backlogged(const struct kv *kv);
+/* Is a compaction deleting records, with no other one waiting behind it? */
+bool kv_compact_deleting_last(const struct kv *kv);
 /* Have all compactions finished, and are their deletes committed to the backend? */
 bool kv_compact_stored(const struct kv *kv);
 /* Has the compaction at `revision` finished and been stored? (For CompactionRequest.physical.) */

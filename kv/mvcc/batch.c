@@ -230,6 +230,15 @@ size_t kv_pending_bytes(const struct kv *kv)
     return kv->batches.held;
 }
 
+size_t kv_pending_delete_pages(const struct kv *kv)
+{
+    size_t rows = 0;
+    for (struct list *node = kv->batches.queue.next; node != &kv->batches.queue; node = node->next) {
+        rows += container_of(node, struct batch, node)->passed;
+    }
+    return rows / BATCH_PAGE_ROWS;
+}
+
 static bool batch_empty(const struct kv *kv, const struct batch *batch)
 {
     return batch->count == 0 && batch->index <= kv->stored_index;

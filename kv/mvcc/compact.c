@@ -102,6 +102,11 @@ bool kv_compact_backlogged(const struct kv *kv)
     return kv->compactions.phase == COMPACTION_DELETE && batch_closed_with_deletes(kv) >= 2;
 }
 
+bool kv_compact_deleting_last(const struct kv *kv)
+{
+    return kv->compactions.phase == COMPACTION_DELETE && kv->compactions.count == 1;
+}
+
 uint64_t kv_compact_index(const struct kv *kv)
 {
     return kv->compactions.count == 0 ? 0 : kv->compactions.queue[0].index;

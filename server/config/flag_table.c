@@ -59,7 +59,7 @@ const struct flag_info flag_table[] = {
     MOOT("backend-bbolt-freelist-type", FLAG_STRING, "map", MEMBER,
          "no effect: the backend is LMDB, which has only one freelist type"),
     WORKS("backend-batch-interval", FLAG_DURATION, "0s", backend_batch_interval_ns, MEMBER,
-          "maximum time before changes are committed to the backend; 0 = 100ms, or 10s for less than 4 MiB of changes"),
+          "maximum time before changes are committed to the backend; 0 = 100ms, or up to 10s for a small batch"),
     MOOT("backend-batch-limit", FLAG_INT, "0", MEMBER,
          "no effect: changes are committed after --backend-batch-interval, or when they reach 16 MiB"),
     WORKS("max-txn-ops", FLAG_UINT, "128", max_txn_ops, MEMBER, "maximum number of operations in a transaction"),

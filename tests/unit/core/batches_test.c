@@ -71,12 +71,107 @@ static void test_a_small_batch_is_deferred_for_ten_seconds(void **state)
     core_fixture_close(&bed);
 }
 
+/* Puts a value in each of `intervals` batch intervals. Returns the number of commits. */
+static size_t write_steadily(struct core_fixture *bed, unsigned intervals, size_t bytes)
+{
+    struct bed_request request;
+    size_t before = bed->commits;
+    for (unsigned i = 0; i < intervals; i++) {
+        core_fixture_put_bytes(bed, &request, "k", bytes);
+        core_fixture_run(bed);
+        core_fixture_advance(bed, 100);
+    }
+    return bed->commits - before;
+}
+
+/* Lets the commit limit reach its maximum, and leaves nothing pending. */
+static void warm_up(struct core_fixture *bed)
+{
+    settle(bed);
+    write_steadily(bed, 40, 1000000);
+    core_fixture_advance(bed, 10000);
+}
+
+static void stall_wal(struct core_fixture *bed)
+{
+    struct bed_request request;
+    bed->log_held = true;
+    core_fixture_put(bed, &request, "k", "v", 0);
+    core_fixture_run(bed);
+    core_fixture_advance(bed, 50);
+    bed->log_held = false;
+    core_fixture_run(bed);
+}
+
+static void test_commits_shrink_for_a_while_after_one_stalls_the_wal(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.config.defer_small_batches = true};
+    settle(&bed);
+    assert_int_equal(write_steadily(&bed, 8, 200000), 8);
+    stall_wal(&bed);
+    assert_in_range(write_steadily(&bed, 290, 11000), 28, 30); /* 100 KB each */
+    write_steadily(&bed, 300, 11000);
+    assert_in_range(write_steadily(&bed, 290, 11000), 2, 4);
+    core_fixture_close(&bed);
+}
+
+static void test_a_stall_between_commits_does_not_shrink_them(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.config.defer_small_batches = true};
+    settle(&bed);
+    write_steadily(&bed, 8, 200000);
+    core_fixture_advance(&bed, 1000);
+    stall_wal(&bed);
+    assert_int_equal(write_steadily(&bed, 15, 11000), 0);
+    core_fixture_close(&bed);
+}
+
+/* Returns the commits that it takes to delete 400 large records, while a client puts `bytes` for each commit. */
+static size_t commits_of_a_compaction(size_t bytes)
+{
+    struct core_fixture bed = {.config.defer_small_batches = true};
+    struct bed_request request;
+    warm_up(&bed);
+    write_steadily(&bed, 360, 5000);
+    core_fixture_advance(&bed, 10000);
+    write_steadily(&bed, bytes > 0, bytes);
+    size_t before = bed.commits;
+    int64_t revision = kv_stats(bed.kv).revision;
+    assert_int_equal(core_fixture_compact(&bed, &request, revision), 0);
+    for (unsigned i = 0; i < 100 && !kv_compact_finished(bed.kv, revision); i++) {
+        if (bytes > 0) {
+            write_steadily(&bed, 1, bytes);
+        } else {
+            core_fixture_advance(&bed, 100);
+        }
+    }
+    size_t commits = bed.commits - before;
+    core_fixture_close(&bed);
+    return commits;
+}
+
+static void test_a_compaction_is_spread_over_commits_only_while_clients_write(void **state)
+{
+    (void)state;
+    assert_in_range(commits_of_a_compaction(5000), 8, 12);
+    assert_in_range(commits_of_a_compaction(0), 1, 2);
+}
+
+static void test_a_compaction_keeps_up_with_the_clients(void **state)
+{
+    (void)state;
+    /* The commit for the hash takes the first put, so the next one has few deletes. Two more have up to 244 each. */
+    assert_int_equal(commits_of_a_compaction(500000), 4);
+}
+
 static void test_a_batch_of_four_mebibytes_waits_for_the_batch_interval(void **state)
 {
     (void)state;
     struct core_fixture bed = {.config.defer_small_batches = true};
     struct bed_request puts[5];
-    settle(&bed);
+    warm_up(&bed);
     size_t commits = bed.commits;
     for (unsigned i = 0; i < 4; i++) {
         core_fixture_put_bytes(&bed, &puts[i], "k", 1000000);
@@ -464,6 +559,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_is_applied_is_stored_within_the_batch_interval),
         cmocka_unit_test(test_a_small_batch_is_deferred_for_ten_seconds),
+        cmocka_unit_test(test_commits_shrink_for_a_while_after_one_stalls_the_wal),
+        cmocka_unit_test(test_a_stall_between_commits_does_not_shrink_them),
+        cmocka_unit_test(test_a_compaction_is_spread_over_commits_only_while_clients_write),
+        cmocka_unit_test(test_a_compaction_keeps_up_with_the_clients),
         cmocka_unit_test(test_a_batch_of_four_mebibytes_waits_for_the_batch_interval),
         cmocka_unit_test(test_a_compaction_is_not_deferred),
         cmocka_unit_test(test_only_keys_and_leases_are_deferred),
