@@ -3,20 +3,23 @@
  * revision, reads the backend's history and then the ring of recent events, and encodes each wanted event once. When
  * the sweep reaches the fan-out's position, between two batches, its groups become live.
  *
- * A lagging group is in one of three lists: parked at its stream (whose buffer is full), waiting for the next sweep, or
- * sweeping. A group that starts to lag during a sweep waits for the next one, because the sweep may be past its
- * position. */
+ * A stream enters the sweep when that reaches its lowest group, and leaves it at the first revision that its buffer has
+ * no room for. Without streams, the sweep skips ahead to the next one, so it reads only history that a watcher needs. A
+ * stream that the sweep has passed waits for the next sweep. */
+#include "base/canary.h"
 #include "base/check.h"
 #include "base/error.h"
 #include "kv/watch/watch_impl.h"
 #include <stdlib.h>
 
-/* The most groups in one sweep. Gathering more would delay its start too long. */
-#define SWEEP_GROUPS 4096
+/* The most groups that rejoin in one pause of the fan-out. More would delay the synced watchers too long. */
+#define REJOIN_GROUPS 4096
 /* The budget for reading one record of history, adding one group to a sweep, and queueing one event for a group. */
 #define ROW_WORK 4
 #define GROUP_WORK 2
 #define OFFER_WORK 2
+/* Copying this many bytes of a record costs one more unit. */
+#define COPY_BYTES 1024
 
 static int64_t compacted(const struct watch_hub *h)
 {
@@ -62,7 +65,7 @@ static void make_live(struct watch_group *g)
           (long long)h->fanned);
     watch_group_count(g, false, g->count);
     list_remove(&g->lag);
-    g->sweep = 0;
+    watch_schedule(g->stream);
     g->open = NULL; /* new events need a new item, queued after any progress response */
     g->state = WATCH_LIVE;
     watch_group_move(g, &h->live);
@@ -94,6 +97,8 @@ static bool keep_later_watchers(struct watch_group *g, int64_t compact_rev)
 static void cancel_compacted(struct watch_group *g, int64_t compact_rev)
 {
     list_remove(&g->lag);
+    watch_group_unlink(g);
+    watch_schedule(g->stream);
     g->compacted = true;
     struct watch_item *item = watch_item_new(g->stream, WATCH_ITEM_COMPACTED);
     item->group = g;
@@ -111,73 +116,107 @@ static void drop_partial(struct watch_hub *h)
     }
 }
 
-/* Returns the sweep's groups to the waiting list, at the position that the sweep reached. */
-static void sweep_stop(struct watch_hub *h)
+static void seal_partial(struct watch_hub *h)
 {
-    list_each(node, &h->sweeping)
-    {
-        struct watch_group *g = container_of(node, struct watch_group, lag);
-        g->sweep = 0;
-        watch_group_unlink(g);
-        if (g->next_rev < h->sweep.at.main) {
-            g->next_rev = h->sweep.at.main;
-        }
+    if (h->sweep.partial != NULL) {
+        h->sweep.partial->sealed = true;
+        drop_partial(h);
     }
-    list_splice(&h->waiting, &h->sweeping);
+}
+
+static void drop_ring_batch(struct watch_hub *h)
+{
     if (h->sweep.ring != NULL) {
         watch_batch_unref(h->sweep.ring);
         h->sweep.ring = NULL;
     }
-    h->sweep.active = h->sweep.rejoining = false;
-    h->sweep.gathered = 0;
+}
+
+static void unlink_at_position(struct watch_group *g)
+{
+    watch_group_lag(g, watch_group_position(g, g->stream->lag.reached));
 }
 
 void watch_sweep_abort(struct watch_hub *h)
 {
-    list_each(node, &h->sweeping)
-    {
-        struct watch_item *open = container_of(node, struct watch_group, lag)->open;
-        if (open != NULL && h->sweep.partial != NULL) {
-            watch_item_take_back(open, h->sweep.partial);
+    const struct watch_batch *unfinished = h->sweep.ring != NULL ? h->sweep.ring : h->sweep.partial;
+    while (!list_empty(&h->sweep.entering)) {
+        unlink_at_position(list_first(&h->sweep.entering, struct watch_group, lag));
+    }
+    while (!list_empty(&h->sweep.streams)) {
+        struct watch_stream *s = list_first(&h->sweep.streams, struct watch_stream, lag.in_sweep);
+        list_each(node, &s->lag.linked)
+        {
+            struct watch_item *open = container_of(node, struct watch_group, lag)->open;
+            if (open != NULL) {
+                watch_item_take_back(open, unfinished);
+            }
         }
-        if (open != NULL && h->sweep.ring != NULL) {
-            watch_item_take_back(open, h->sweep.ring);
-        }
+        watch_leave_sweep(s, h->sweep.at.main);
     }
     drop_partial(h);
-    sweep_stop(h);
+    drop_ring_batch(h);
     watch_flush_touched(h, WATCH_BY_SWEEP);
 }
 
-/* Adds waiting groups to the next sweep, in slices. After the last, the sweep starts at their lowest position. */
-static void sweep_gather(struct watch_hub *h)
+/* The next stream that this sweep will reach, or NULL. */
+static struct watch_stream *next_stream(const struct watch_hub *h)
+{
+    struct heap_node *node = heap_min(&h->waiting[h->sweep.number % 2]);
+    return node == NULL ? NULL : container_of(node, struct watch_stream, lag.in_queue);
+}
+
+/* Moves a sweep without streams to the next one, or starts the next sweep. False if no stream waits. */
+static bool sweep_skip(struct watch_hub *h)
 {
     struct watch_sweep *s = &h->sweep;
-    int64_t oldest = oldest_readable(h);
-    if (s->gathered == 0) {
-        s->number++;
-        s->at = (struct watch_position){.main = INT64_MAX};
+    seal_partial(h);
+    drop_ring_batch(h);
+    s->rejoining = 0;
+    s->number += next_stream(h) == NULL;
+    const struct watch_stream *next = next_stream(h);
+    s->active = next != NULL;
+    if (next != NULL) {
+        int64_t oldest = oldest_readable(h) < h->ring.first ? oldest_readable(h) : h->ring.first;
+        s->at = (struct watch_position){.main = next->lag.from > oldest ? next->lag.from : oldest};
     }
-    while (s->gathered < SWEEP_GROUPS && !list_empty(&h->waiting) && s->work < s->budget) {
-        struct watch_group *g = list_first(&h->waiting, struct watch_group, lag);
-        s->gathered++;
-        s->work += GROUP_WORK;
+    return s->active;
+}
+
+/* The sweep is past an entering group only if it had to skip compacted history. */
+static void enter_group(struct watch_hub *h, struct watch_group *g)
+{
+    h->sweep.work += GROUP_WORK;
+    g->next_rev = watch_group_position(g, g->stream->lag.reached);
+    if (g->next_rev >= h->sweep.at.main) {
         list_remove(&g->lag);
-        if (g->next_rev < oldest && g->next_rev < h->ring.first) {
-            if (keep_later_watchers(g, oldest)) {
-                cancel_compacted(g, compacted(h));
-            }
-            continue;
-        }
-        list_push_back(&h->sweeping, &g->lag);
+        list_push_back(&g->stream->lag.linked, &g->lag);
+        watch_group_unlink(g);
         watch_group_link(g);
-        g->sweep = s->number;
-        s->at.main = g->next_rev < s->at.main ? g->next_rev : s->at.main;
+    } else if (keep_later_watchers(g, oldest_readable(h))) {
+        cancel_compacted(g, compacted(h));
     }
-    if (s->gathered == SWEEP_GROUPS || list_empty(&h->waiting)) {
-        s->gathered = 0;
-        s->active = !list_empty(&h->sweeping);
+}
+
+/* Does the group take an event of this revision? A stream takes all of a revision, or leaves the sweep before it. */
+static bool takes_event(struct watch_group *g, int64_t rev)
+{
+    struct watch_stream *s = g->stream;
+    if (!watch_in_sweep(s)) {
+        unlink_at_position(g); /* so that it costs nothing at the next event */
+        return false;
     }
+    if (g->next_rev > rev || g->from > rev) {
+        return false;
+    }
+    if (s->lag.accepted != rev && s->cost >= s->hub->config.stream_credit_bytes) {
+        s->lag.parked = true;
+        watch_leave_sweep(s, CANARY(WATCH_REPEATS) ? rev - 1 : rev);
+        watch_wake(s);
+        return false;
+    }
+    s->lag.accepted = rev;
+    return true;
 }
 
 /* Offers one event to the sweep's groups, and returns whether any wants it. With batch NULL, it only finds that out. */
@@ -190,7 +229,7 @@ static bool offer_targets(struct watch_hub *h, int64_t rev, struct watch_batch *
         {
             struct watch_group *g = container_of(node, struct watch_group, in_target);
             h->sweep.work++;
-            if (g->sweep != h->sweep.number || g->next_rev > rev) {
+            if (!takes_event(g, rev)) {
                 continue;
             }
             wanted = true;
@@ -203,14 +242,6 @@ static bool offer_targets(struct watch_hub *h, int64_t rev, struct watch_batch *
         }
     }
     return wanted;
-}
-
-static void seal_partial(struct watch_hub *h)
-{
-    if (h->sweep.partial != NULL) {
-        h->sweep.partial->sealed = true;
-        drop_partial(h);
-    }
 }
 
 /* Appends the prev_kv of the event that offer_targets has just matched, if it is wanted and exists. Returns false if the
@@ -254,16 +285,19 @@ static bool visit_row(void *arg, int64_t main, int64_t sub, bool tombstone, stru
             watch_batch_put(batch, key, row, created, buffer_bytes(&prev));
         }
         buffer_free(&prev);
+        h->sweep.work += row.len / COPY_BYTES;
         offer_targets(h, main, batch, batch->count - 1);
     }
-    return h->sweep.work < h->sweep.budget;
+    return h->sweep.work < h->sweep.budget && !list_empty(&h->sweep.streams);
 }
 
-/* Reads history up to the ring's first revision. False if the source has to wait. */
+/* Reads history up to the ring's first revision, or the next stream's. False if the source has to wait. */
 static bool sweep_history(struct watch_hub *h)
 {
     struct watch_sweep *s = &h->sweep;
     int64_t to = h->ring.first - 1 < h->fanned ? h->ring.first - 1 : h->fanned;
+    const struct watch_stream *next = next_stream(h);
+    to = next != NULL && next->lag.from <= to ? next->lag.from - 1 : to;
     size_t budget = (s->budget - s->work) / ROW_WORK + 1;
     enum watch_rows result = h->config.source.rows(h->config.source.arg, &s->at, to, budget, visit_row, h);
     if (h->source_waits) { /* visit_row has not taken its record */
@@ -313,20 +347,25 @@ static void sweep_ring(struct watch_hub *h)
         s->work++;
     }
     if (s->ring_event == s->ring->count) {
-        watch_batch_unref(s->ring);
-        s->ring = NULL;
+        drop_ring_batch(h);
         s->at.main++;
     }
 }
 
-static void sweep_rejoin(struct watch_hub *h)
+/* Makes one group live. False if the fan-out has to run first. */
+static bool sweep_rejoin(struct watch_hub *h)
 {
-    h->sweep.rejoining = true;
-    CHECK(h->fan.batch == NULL && h->sweep.at.main == h->fanned + 1, "unsynced watchers rejoin at the wrong position");
-    while (!list_empty(&h->sweeping) && h->sweep.work < h->sweep.budget) {
-        make_live(list_first(&h->sweeping, struct watch_group, lag));
-        h->sweep.work += ROW_WORK;
+    struct watch_sweep *s = &h->sweep;
+    if (h->fan.batch != NULL || s->rejoining == REJOIN_GROUPS) {
+        s->rejoining = 0;
+        return false;
     }
+    CHECK(s->at.main == h->fanned + 1, "unsynced watchers rejoin at the wrong position");
+    struct watch_stream *stream = list_first(&s->streams, struct watch_stream, lag.in_sweep);
+    make_live(list_first(&stream->lag.linked, struct watch_group, lag));
+    s->rejoining++;
+    s->work += ROW_WORK;
+    return true;
 }
 
 size_t watch_sweep_step(struct watch_hub *h, size_t budget)
@@ -339,23 +378,23 @@ size_t watch_sweep_step(struct watch_hub *h, size_t budget)
     }
     while (s->work < budget && !h->source_waits) {
         s->work++;
-        if (!s->active) {
-            if (list_empty(&h->waiting) && s->gathered == 0) {
-                break;
-            }
-            sweep_gather(h);
-        } else if (list_empty(&h->sweeping)) {
-            sweep_stop(h); /* every group has rejoined, parked or been removed */
-            seal_partial(h);
+        if (list_empty(&s->streams) && !sweep_skip(h)) {
+            break;
+        }
+        struct watch_stream *next = next_stream(h);
+        if (!list_empty(&s->entering)) {
+            enter_group(h, list_first(&s->entering, struct watch_group, lag));
+        } else if (next != NULL && next->lag.from <= s->at.main) {
+            watch_enter_sweep(next);
+            watch_evict(h); /* it works only between two revisions, and a slice seldom ends there */
         } else if (s->ring != NULL || (s->at.main >= h->ring.first && s->at.main <= h->fanned)) {
             seal_partial(h);
             sweep_ring(h);
         } else if (s->at.main > h->fanned) {
             seal_partial(h);
-            if (h->fan.batch != NULL) {
-                break; /* rejoin only after the fan-out has finished its batch */
+            if (!sweep_rejoin(h)) {
+                break;
             }
-            sweep_rejoin(h);
         } else if (s->at.main < oldest_readable(h)) {
             watch_sweep_abort(h); /* the next sweep cancels the groups whose history is compacted */
         } else if (!sweep_history(h)) {
@@ -384,8 +423,7 @@ void watch_lag_range(struct watch_hub *h, struct bytes key, struct bytes end)
         {
             struct watch_group *g = container_of(in_stream, struct watcher, in_stream)->group;
             if (g->state == WATCH_LIVE && overlaps(g->target, key, end)) {
-                watch_group_lag(g, h->fanned + 1);
-                list_push_back(&h->waiting, &g->lag);
+                watch_group_lag(g, CANARY(WATCH_REPEATS) ? h->fanned : h->fanned + 1);
             }
         }
     }
@@ -393,13 +431,12 @@ void watch_lag_range(struct watch_hub *h, struct bytes key, struct bytes end)
 
 /* --- history that is kept for a bulk delete's watchers ------------------------------------------------------------ */
 
-/* The groups already have all revisions below `reached`. */
+/* The linked groups already have all revisions below `reached`. */
 static bool any_needs_history(const struct watch_hub *h, const struct list *groups, int64_t reached)
 {
     list_each(node, groups)
     {
-        int64_t next_rev = container_of(node, struct watch_group, lag)->next_rev;
-        next_rev = next_rev > reached ? next_rev : reached;
+        int64_t next_rev = watch_group_position(container_of(node, struct watch_group, lag), reached);
         if (next_rev >= h->kept_from && next_rev <= h->kept_to) {
             return true;
         }
@@ -410,14 +447,19 @@ static bool any_needs_history(const struct watch_hub *h, const struct list *grou
 /* Does any group still need a revision from kept_from to kept_to? */
 static bool history_is_needed(const struct watch_hub *h)
 {
-    if (any_needs_history(h, &h->waiting, 0) ||
-        any_needs_history(h, &h->sweeping, h->sweep.active ? h->sweep.at.main : 0)) {
+    const struct list *entering = &h->sweep.entering;
+    if (!list_empty(entering) &&
+        any_needs_history(h, entering, list_first(entering, struct watch_group, lag)->stream->lag.reached)) {
         return true;
     }
     list_each(node, &h->streams)
     {
         const struct watch_stream *s = container_of(node, struct watch_stream, all);
-        if (!watch_is_stalled(s) && any_needs_history(h, &s->parked, 0)) {
+        if (s->lag.parked && watch_is_stalled(s)) {
+            continue;
+        }
+        int64_t reached = watch_in_sweep(s) ? h->sweep.at.main : s->lag.reached;
+        if (any_needs_history(h, &s->lag.linked, reached) || any_needs_history(h, &s->lag.unlinked, 0)) {
             return true;
         }
     }

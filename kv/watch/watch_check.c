@@ -49,6 +49,9 @@ static void check_stream(const struct watch_stream *s, struct watch_counts *all)
     }
     CHECK(watchers == s->watcher_count && slow == s->lagging_count, "%zu watchers, %zu slow; %zu, %zu were counted",
           watchers, slow, s->watcher_count, s->lagging_count);
+    CHECK(watch_in_sweep(s) || s->lag.parked || s->lag.queue != NULL ||
+              (list_empty(&s->lag.linked) && list_empty(&s->lag.unlinked)),
+          "a stream with unsynced watchers waits for nothing");
     all->streams += !s->closed;
     all->watchers += watchers;
     all->ended += s->ended_count;

@@ -22,7 +22,7 @@ struct watch_hub *watch_hub_new(const struct watch_config *config, uint64_t now_
     h->config.held_bytes = or_default(config->held_bytes, 64 * MIB);
     h->now_ms = now_ms;
     random_seed(&h->random, config->seed);
-    struct list *lists[] = {&h->streams,    &h->closing, &h->waiting,       &h->sweeping,      &h->touched[0],
+    struct list *lists[] = {&h->streams,    &h->closing, &h->sweep.streams, &h->sweep.entering, &h->touched[0],
                             &h->touched[1], &h->by_pull, &h->progress_wait, &h->prompt.streams};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
         list_init(lists[i]);
@@ -77,6 +77,8 @@ void watch_hub_free(struct watch_hub *h)
     watch_index_free(&h->lag);
     keymap_free(&h->by_id);
     heap_free(&h->progress);
+    heap_free(&h->waiting[0]);
+    heap_free(&h->waiting[1]);
     while (h->free_items != NULL) {
         struct watch_item *next = h->free_items->next;
         free(h->free_items);
@@ -169,15 +171,15 @@ static bool may_grow(const struct watch_item *item, int by)
            item->cost < CATCH_UP_BYTES;
 }
 
-/* A full stream still accepts the batch that it queued last. Otherwise, each of its groups would need a sweep of its
- * own through a large revision. */
+/* A full stream still accepts the batch that it queued last. Otherwise, its other groups would have to read a large
+ * revision again. */
 static bool accepts(const struct watch_stream *s, const struct watch_batch *batch)
 {
     return s->cost < s->hub->config.stream_credit_bytes ||
            watch_item_last(container_of(s->tail, struct watch_item, next)) == batch;
 }
 
-/* Queues one event for the group, or parks the group at this revision if its stream's buffer is full. Once the first
+/* Queues one event for the group, or parks a live group at this revision if its stream's buffer is full. Once the first
  * event of a revision is queued, all of them are. */
 void watch_offer(struct watch_group *g, struct watch_batch *batch, uint32_t event, int by)
 {
@@ -187,7 +189,7 @@ void watch_offer(struct watch_group *g, struct watch_batch *batch, uint32_t even
     }
     struct watch_item *item = g->open;
     bool begun = item != NULL && watch_item_last(item) == batch;
-    if (!begun && !accepts(s, batch)) {
+    if (by == WATCH_BY_FAN && !begun && !accepts(s, batch)) {
         watch_park(g, batch->rev);
         return;
     }
@@ -250,7 +252,7 @@ static size_t fan_step(struct watch_hub *h, size_t budget)
     size_t work = 0;
     while (work < budget) {
         if (f->batch == NULL) {
-            if (h->fanned == h->published || h->sweep.rejoining) {
+            if (h->fanned == h->published || h->sweep.rejoining > 0) {
                 break;
             }
             f->batch = watch_ring_get(&h->ring, h->fanned + 1);
@@ -304,7 +306,7 @@ bool watch_busy(const struct watch_hub *h)
     if (h->source_waits || (h->publishing && h->open == NULL)) {
         return false;
     }
-    return h->sweep.active || h->sweep.gathered > 0 || !list_empty(&h->waiting);
+    return h->sweep.active || h->waiting[0].count + h->waiting[1].count > 0;
 }
 
 uint64_t watch_deadline(const struct watch_hub *h)
@@ -329,7 +331,7 @@ void watch_source_ready(struct watch_hub *h)
  * if every bulk delete restarted it, it might never get through a large revision. */
 static void leave_ring(struct watch_hub *h, int64_t published, struct bytes key, struct bytes end)
 {
-    h->sweep.rejoining = false;
+    h->sweep.rejoining = 0;
     while (h->fanned < h->published) {
         fan_step(h, SIZE_MAX);
     }

@@ -3,7 +3,8 @@
  *     watch_event.c    batches: the encoded events of one revision; the ring of recent ones
  *     watch_index.c    finds a key's watchers: a hash table for single keys, an interval tree for ranges
  *     watch_hub.c      publishing, fan-out in slices, the order of work
- *     watch_catchup.c  unsynced watchers: parking, the sweep through history and ring, rejoining
+ *     watch_lag.c      unsynced watchers: their positions, parking, which sweep a stream waits for
+ *     watch_catchup.c  the sweep through history and ring, rejoining
  *     watch_evict.c    the memory limit for queued events
  *     watch_stream.c   streams and watchers: create, cancel, close, progress
  *     watch_prompt.c   progress notifications that follow a progress request
@@ -139,15 +140,14 @@ struct watch_group {
     struct watch_target *target; /* in `index`; NULL when dead */
     struct watch_index *index;   /* the hub's live or lag index */
     struct list in_target;
-    struct list lag; /* while lagging: in the hub's `waiting` or `sweeping`, or its stream's `parked` */
+    struct list lag; /* while lagging: in its stream's lag.linked or lag.unlinked, or the sweep's `entering` */
     struct watch_stream *stream;
     struct list watchers;
     size_t count, want_prev;
     int64_t from; /* the lowest revision that any of its watchers wants */
     enum watch_group_state state;
-    uint64_t sweep;          /* number of the sweep it takes part in; 0 = none */
     uint64_t evicted;        /* number of the last eviction that made it lag */
-    int64_t next_rev;        /* while lagging: the first revision not yet queued; a sweep may be further */
+    int64_t next_rev;        /* while lagging: the first revision not yet queued; see watch_group_position */
     struct watch_item *open; /* its newest queued item, if that can still take events */
     size_t items;            /* number of its items in the stream's queue */
     bool compacted;          /* a WATCH_ITEM_COMPACTED for it is queued */
@@ -222,6 +222,19 @@ struct watch_response {
     size_t left, left_in_message; /* events still to write: in all, and in the current message or fragment */
 };
 
+/* A stream's lagging groups. They enter and leave a sweep together, at a cost that does not depend on their number. */
+struct watch_lag {
+    struct list linked;   /* groups that advance while the stream is in a sweep */
+    struct list unlinked; /* groups that are linked when the stream next enters a sweep */
+    int64_t reached;      /* where the stream last left a sweep */
+    int64_t from;         /* where the stream has to enter its next sweep */
+    int64_t accepted;     /* the last revision for which the sweep found room in the stream's buffer */
+    struct list in_sweep;
+    struct heap *queue; /* the one of the hub's `waiting` that holds in_queue; NULL = neither */
+    struct heap_node in_queue;
+    bool parked; /* it enters no sweep until its client has read more */
+};
+
 struct watch_stream {
     struct watch_hub *hub;
     void *arg;
@@ -229,7 +242,8 @@ struct watch_stream {
     struct list all;        /* in the hub's streams or closing */
     struct list touched[2]; /* linked when the fan-out (0) or the sweep (1) has queued events */
     struct list by_pull;    /* in the hub's list of streams with events, least recently pulled first */
-    struct list watchers, progress_watchers, parked;
+    struct list watchers, progress_watchers;
+    struct watch_lag lag;
     /* Watchers that a compaction canceled (their group is NULL). As in etcd, their ids stay taken and progress requests
      * get no response until the client cancels them. Go's client does that automatically. */
     struct list ended;
@@ -277,8 +291,10 @@ struct watch_fan {
 
 struct watch_sweep {
     uint64_t number;
-    bool active, rejoining;
-    size_t gathered; /* groups added so far, before the sweep becomes active */
+    bool active;
+    size_t rejoining;     /* groups that have rejoined since the fan-out paused for them; 0 = it is not paused */
+    struct list streams;  /* of lag.in_sweep */
+    struct list entering; /* the newest stream's groups that are still to be linked; the sweep waits for them */
     struct watch_position at;
     struct watch_batch *partial; /* built from history; more events of its revision may follow */
     struct watch_batch *ring;    /* the batch from the ring that is being offered */
@@ -309,7 +325,7 @@ struct watch_hub {
     size_t looked_up; /* bytes of prev_kv read since the last watch_look_up_work */
     struct watch_fan fan;
     struct watch_sweep sweep;
-    struct list waiting, sweeping;
+    struct heap waiting[2]; /* streams by lag.from, for the sweeps with even and with odd numbers */
     bool source_waits;
     /* The first and last revision of watch_publish_later that watchers may still have to read; 0 = none. The store
      * keeps all records from kept_from on, even below its compacted revision. */
@@ -332,6 +348,11 @@ struct watch_hub {
 static inline int64_t watch_now(const struct watch_hub *h)
 {
     return h->config.source.revision(h->config.source.arg);
+}
+
+static inline bool watch_in_sweep(const struct watch_stream *s)
+{
+    return !list_empty(&s->lag.in_sweep);
 }
 
 /* watch_queue.c */
@@ -368,7 +389,7 @@ void watch_offer(struct watch_group *g, struct watch_batch *batch, uint32_t even
 size_t watch_look_up_work(struct watch_hub *h);
 
 /* watch_stream.c */
-/* A group always pins its target. It gets the target's events only while it is linked: when live, or in a sweep. */
+/* A group always pins its target. The fan-out and the sweep find it only while it is linked. */
 void watch_group_place(struct watch_group *g, struct watch_index *index, struct watch_target *target);
 void watch_group_link(struct watch_group *g);
 void watch_group_unlink(struct watch_group *g);
@@ -397,8 +418,15 @@ uint64_t watch_prompt_deadline(const struct watch_hub *h);
 
 /* watch_lag.c */
 void watch_group_move(struct watch_group *g, struct watch_index *x);
+/* The first revision that a lagging group lacks, if its stream's linked groups have all revisions below `reached`. */
+int64_t watch_group_position(const struct watch_group *g, int64_t reached);
+/* Unlinks the group. It continues at `rev` when its stream next enters a sweep. */
 void watch_group_lag(struct watch_group *g, int64_t rev);
-void watch_park(struct watch_group *g, int64_t rev);
+void watch_park(struct watch_group *g, int64_t rev); /* also parks its stream */
+/* Makes the stream wait for the right sweep, or for none. Call it after its lagging groups have changed. */
+void watch_schedule(struct watch_stream *s);
+void watch_enter_sweep(struct watch_stream *s);
+void watch_leave_sweep(struct watch_stream *s, int64_t reached);
 void watch_unpark(struct watch_stream *s);
 
 /* watch_catchup.c */

@@ -93,7 +93,7 @@ void watch_group_drop(struct watch_group *g, struct watcher *w)
     list_remove(&g->lag);
     watch_group_leave_index(g);
     g->state = WATCH_DEAD;
-    g->sweep = 0;
+    watch_schedule(s);
     if (g->items == 0) {
         free(g);
     }
@@ -247,8 +247,7 @@ static void watcher_place(struct watch_stream *s, struct watcher *w, const struc
     } else {
         g = group_new(s, index, target);
         g->state = WATCH_LAGGING;
-        g->next_rev = w->next_rev;
-        list_push_back(&h->waiting, &g->lag);
+        watch_group_lag(g, w->next_rev);
     }
     watch_group_add(g, w);
 }
@@ -396,9 +395,10 @@ void watch_progress_step(struct watch_hub *h)
     list_each(node, &h->progress_wait)
     {
         struct watch_stream *s = container_of(node, struct watch_stream, progress_wait);
-        if (s->progress_wanted <= h->fanned && h->fan.batch == NULL) {
-            send_progress(s);
+        if (s->progress_wanted > h->fanned || h->fan.batch != NULL) {
+            return; /* the later requests wait at least as long */
         }
+        send_progress(s);
     }
 }
 
@@ -438,9 +438,11 @@ struct watch_stream *watch_stream_open(struct watch_hub *h, void *stream_arg, ui
     s->arg = stream_arg;
     s->serial = ++h->serials;
     s->idle = true;
+    s->lag.from = INT64_MAX;
     s->tail = &s->head;
-    struct list *lists[] = {&s->touched[0], &s->touched[1], &s->by_pull,       &s->watchers,          &s->ended,
-                            &s->parked,     &s->all,        &s->progress_wait, &s->progress_watchers, &s->prompt.node};
+    struct list *lists[] = {&s->touched[0], &s->touched[1],    &s->by_pull,           &s->watchers,
+                            &s->ended,      &s->lag.linked,    &s->lag.unlinked,      &s->lag.in_sweep,
+                            &s->all,        &s->progress_wait, &s->progress_watchers, &s->prompt.node};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
         list_init(lists[i]);
     }

@@ -44,6 +44,7 @@ static enum watch_rows row_reader(void *arg, struct watch_position *from, int64_
         }
         const struct watch_change *c = &s->changes[i];
         *from = (struct watch_position){.main = c->rev, .sub = c->sub + 1};
+        s->records_read++;
         if (!visit(visit_arg, c->rev, c->sub, c->tombstone, c->row)) {
             return WATCH_ROWS_MORE;
         }

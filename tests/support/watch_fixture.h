@@ -18,6 +18,7 @@ struct watch_fixture {
     struct watch_change *changes;
     size_t count, capacity;
     int64_t current, compacted;
+    size_t records_read; /* by the hub, from history */
     struct random random;
     bool moody; /* rows may wait and stop early */
     struct watch_hub *hub;
