@@ -105,6 +105,7 @@ static void client_ping(struct http2 *h)
 
 static void ping_answered(struct http2 *h, const uint8_t *data)
 {
+    window_ping_answered(h, data);
     if (memcmp(data, drain_ping, sizeof drain_ping) == 0 && h->draining) {
         final_goaway(h);
     }
@@ -177,6 +178,15 @@ static void frame_of_stream(struct stream *s, const nghttp2_frame *frame)
     }
 }
 
+static void settings_acknowledged(struct http2 *h)
+{
+    h->window.unacknowledged--;
+    list_each(node, &h->streams)
+    {
+        stream_renew_window(container_of(node, struct stream, node));
+    }
+}
+
 static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
     struct http2 *h = user;
@@ -189,6 +199,11 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         }
         break;
     }
+    case NGHTTP2_SETTINGS:
+        if ((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0) {
+            settings_acknowledged(h);
+        }
+        break;
     case NGHTTP2_PING:
         if ((frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) {
             client_ping(h);
@@ -318,6 +333,7 @@ static void on_read(struct connection *connection, struct bytes in)
         connection_close_when_drained(connection);
         return;
     }
+    window_top_up(h);
     if (connection_blocked(connection) && nghttp2_session_get_outbound_queue_size(h->session) > OUTBOUND_FRAMES) {
         connection_read_pause(connection);
     }
@@ -361,6 +377,7 @@ static void on_close(struct connection *connection)
     for (size_t i = 0; i < HTTP2_KNOWN_HEADERS; i++) {
         stream_header_forget(&h->known[i]);
     }
+    window_release(h);
     nghttp2_session_del(h->session);
     loop_timer_stop(server->loop, &h->timer);
     list_remove(&h->node);
@@ -388,6 +405,7 @@ static void send_settings(struct http2 *h)
         settings[n++] = (nghttp2_settings_entry){NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, configured_streams(h)};
     }
     nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, settings, n);
+    h->window.unacknowledged++;
     nghttp2_session_set_local_window_size(h->session, NGHTTP2_FLAG_NONE, 0, HTTP2_CONNECTION_WINDOW);
 }
 
@@ -401,6 +419,7 @@ void http2_accept(struct server *server, struct connection *connection, enum htt
     h->opened_ms = h->last_read_ms = loop_now_ms(server->loop);
     h->timer.fire = on_timer;
     list_init(&h->streams);
+    list_init(&h->window.node);
     list_push_back(&server->sessions, &h->node);
     server->session_count++;
     CHECK(nghttp2_session_server_new3(&h->session, server->callbacks, h, server->session_options,

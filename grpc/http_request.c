@@ -56,6 +56,10 @@ static ssize_t give_body(struct http1_client *client, uint8_t *out, size_t cap)
     }
     memcpy(out, p->in.data, n);
     buffer_consume(&p->in, n);
+    if (p->in.len == 0) {
+        buffer_free(&p->in);
+    }
+    stream_recount(s);
     if (!p->in_complete) {
         nghttp2_session_consume_stream(s->http2->session, s->id, n);
         http2_flush(s->http2);
@@ -67,6 +71,11 @@ void http_request_data(struct page *p, struct bytes in)
 {
     buffer_append(&p->in, in.data, in.len);
     http1_client_more(&p->client);
+}
+
+size_t http_request_unread(const struct page *p)
+{
+    return p->in.len;
 }
 
 void http_request_data_end(struct page *p)

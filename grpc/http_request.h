@@ -14,6 +14,7 @@
 void page_begin(struct stream *stream);
 void http_request_data(struct page *page, struct bytes in); /* the next part of the request body */
 void http_request_data_end(struct page *page);
+size_t http_request_unread(const struct page *page); /* bytes of the body that the handler has not taken yet */
 /* Called when the stream has closed. */
 void http_request_free(struct page *page);
 

@@ -260,6 +260,7 @@ struct server *server_new(struct loop *loop, const struct server_options *option
     list_init(&server->pool);
     list_init(&server->resumed);
     list_init(&server->paused);
+    list_init(&server->wide);
     request_memory_init(&server->request_memory, loop);
     set_defaults(server);
     http2_globals(server);

@@ -31,13 +31,14 @@ static void check_session(const struct http2 *h, struct taken *taken)
 void server_check(const struct server *server)
 {
     struct taken taken = {0};
-    size_t sessions = 0;
+    size_t sessions = 0, lent_bytes = 0;
     list_each(node, &server->sessions)
     {
         check_session(container_of(node, struct http2, node), &taken);
+        lent_bytes += container_of(node, struct http2, node)->window.lent_bytes;
         sessions++;
     }
-    CHECK(sessions == server->session_count);
+    CHECK(sessions == server->session_count && lent_bytes == server->lent_bytes);
     for (size_t i = 0; i < CALL_LANES; i++) {
         const struct lane *lane = &server->lanes[i];
         CHECK(lane->operations == taken.operations[i] && lane->bytes == taken.bytes[i] &&

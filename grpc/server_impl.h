@@ -1,5 +1,5 @@
 /* Declarations that are private to the gRPC server: server.c (addresses, start, stop), http2.c (a connection's
- * session), stream.c, stream_message.c and stream_send.c (a call over a stream), and lane.c (admission control). */
+ * session), window.c (its receive windows), stream.c, stream_message.c and stream_send.c (a call over a stream), and lane.c (admission control). */
 #ifndef GRPC_SERVER_IMPL_H
 #define GRPC_SERVER_IMPL_H
 
@@ -21,7 +21,7 @@
  * Withholding the window for these could deadlock, so the stream that exceeds the limit fails instead. */
 #define HTTP2_PARTIAL_BYTES ((size_t)64 * 1024 * 1024)
 /* Initial receive windows. A stream keeps HTTP/2's default until a length prefix announces a longer message. */
-#define HTTP2_CONNECTION_WINDOW (1024 * 1024)
+#define HTTP2_CONNECTION_WINDOW ((size_t)1024 * 1024)
 #define HTTP2_STREAM_WINDOW 65535
 /* Hard limit on the open streams of a connection. It bounds memory even if max_concurrent_streams is unlimited. */
 #define HTTP2_STREAM_CEILING 32768u
@@ -63,6 +63,8 @@ struct server {
     struct list resumed; /* of stream.resume_node: streams on which call_resume was called */
     struct list paused;  /* of stream.paused_node, longest paused first (stalled.c) */
     size_t paused_bytes;
+    struct list wide;  /* of http2.window.node */
+    size_t lent_bytes; /* the sum of their windows */
     struct loop_hook hook;
     struct pool memory; /* allocator for the nghttp2 sessions */
     nghttp2_session_callbacks *callbacks;
@@ -93,12 +95,21 @@ struct http2_known_header {
     nghttp2_rcbuf *name, *value; /* NULL: none */
 };
 
+struct http2_window {
+    struct list node;
+    size_t lent_bytes;   /* the window of a wide connection; 0 = it is narrow */
+    size_t probed_bytes; /* of the large messages that began since the ping; 0 = no ping is outstanding */
+    uint64_t next_probe_ms;
+    unsigned unacknowledged; /* SETTINGS frames. nghttp2 keeps each, so they must not pile up. */
+};
+
 /* A connection that speaks HTTP/2. */
 struct http2 {
     struct server *server;
     struct connection *connection;
     nghttp2_session *session;
     struct pump pump;
+    struct http2_window window;
     struct idle_resets idle_resets;
     struct list node;
     struct list streams; /* of stream.node */
@@ -184,7 +195,6 @@ struct stream {
     struct memory_claim claim;    /* for a message that is not small, and its decoded copy */
     struct memory_claim buffered; /* for buffered bytes that `claim` does not cover */
     size_t partial, waiting;      /* this stream's share of http2.partial and http2.waiting */
-    int32_t window;               /* the receive window that was last set */
     struct list resume_node;
 
     /* admission */
@@ -220,6 +230,13 @@ void http2_globals(struct server *server);
 /* Sends the withheld window update, if http2.waiting is now low enough. */
 void http2_renew(struct http2 *http2);
 
+/* --- window.c ----------------------------------------------------------------------------------------------------- */
+void window_expect(struct http2 *http2, size_t message_bytes); /* a large message has begun */
+void window_ping_answered(struct http2 *http2, const uint8_t *data);
+void window_top_up(struct http2 *http2);  /* call it after received data is consumed */
+void window_narrow(struct http2 *http2);  /* returns to the initial windows; no effect on a narrow connection */
+void window_release(struct http2 *http2); /* the connection has closed */
+
 /* --- stream.c ----------------------------------------------------------------------------------------------------- */
 struct stream *stream_new(struct http2 *http2, int32_t id);
 void stream_enter(struct stream *stream, enum stream_phase phase); /* CHECKs that the transition is legal */
@@ -232,6 +249,7 @@ void stream_end(struct stream *stream);
 /* Called when the stream or its connection closes. Cancels the call if the service still owns it; frees the stream. */
 void stream_closed(struct stream *stream, int reason);
 void stream_resume(struct stream *stream);
+void stream_renew_window(struct stream *stream);       /* after the client has acknowledged another initial window */
 void stream_cancel(struct stream *stream, int reason); /* calls on_cancel; sends no status */
 void stream_cut(struct stream *stream, bool (*chosen)(const struct call *call), int error);
 void stream_stop(struct stream *stream); /* at shutdown: cancels a bidirectional streaming call */

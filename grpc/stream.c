@@ -78,7 +78,6 @@ struct stream *stream_new(struct http2 *h, int32_t id)
     s->call.deadline_ms = CALL_NO_DEADLINE;
     s->call.lane = CALL_NORMAL;
     s->reader.limit = h->server->options.max_receive_bytes;
-    s->window = HTTP2_STREAM_WINDOW;
     s->deadline.fire = on_deadline;
     s->progress_ms = loop_now_ms(h->server->loop);
     list_init(&s->call.node);
@@ -169,10 +168,18 @@ static void on_buffered(struct memory_claim *claim, bool granted)
     stream_out_of_memory(container_of(claim, struct stream, buffered));
 }
 
-/* The bytes that the stream buffers beyond its claim. A plain HTTP body is counted by its HTTP/1 connection. */
+/* The received bytes that wait to be read, beyond those that the initial window allows. */
+static size_t excess_bytes(const struct stream *s)
+{
+    size_t unread = s->page != NULL ? http_request_unread(s->page) : s->backlog.len;
+    return unread > HTTP2_STREAM_WINDOW ? unread - HTTP2_STREAM_WINDOW : 0;
+}
+
+/* The bytes that the stream buffers beyond its claim. Once read, a plain HTTP body counts for its HTTP/1 connection. */
 static size_t unclaimed_bytes(const struct stream *s)
 {
     size_t kept = s->partial + s->waiting, claimed = claim_held(&s->claim);
+    kept += s->page != NULL ? excess_bytes(s) : 0;
     kept += s->long_request != NULL && !s->long_request->finished ? SMALL_REQUEST_BYTES : 0;
     return (kept > claimed ? kept - claimed : 0) +
            (s->header_bytes > HTTP2_UNCOUNTED_HEADER_BYTES ? s->header_bytes : 0);
@@ -191,6 +198,9 @@ void stream_recount(struct stream *s)
     if (unclaimed != s->buffered.bytes) {
         s->buffered.notify = on_buffered;
         claim_buffered(&h->server->request_memory, &s->buffered, unclaimed);
+    }
+    if (excess_bytes(s) > 0) {
+        window_narrow(h);
     }
     http2_renew(h);
 }
@@ -220,9 +230,18 @@ static bool takes_messages(const struct stream *s)
 static void widen(struct stream *s)
 {
     int64_t wanted = (int64_t)s->reader.length + FRAME_HEAD;
-    if (wanted > s->window && s->http2->partial + s->reader.length <= HTTP2_PARTIAL_BYTES && !s->half_closed) {
-        s->window = (int32_t)wanted;
-        nghttp2_session_set_local_window_size(s->http2->session, NGHTTP2_FLAG_NONE, s->id, s->window);
+    nghttp2_session *session = s->http2->session;
+    if (wanted > nghttp2_session_get_stream_effective_local_window_size(session, s->id) &&
+        s->http2->partial + s->reader.length <= HTTP2_PARTIAL_BYTES && !s->half_closed) {
+        nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, s->id, (int32_t)wanted);
+    }
+}
+
+/* A window that has shrunk may be used up. nghttp2 looks for a due update only when data is consumed. */
+void stream_renew_window(struct stream *s)
+{
+    if (!s->half_closed) {
+        nghttp2_session_consume_stream(s->http2->session, s->id, 0);
     }
 }
 
@@ -239,6 +258,7 @@ static void expect_rest(struct stream *s)
         s->claim.notify = on_claim;
         s->claim.excused = sender_excused;
         claim_to_receive(&s->http2->server->request_memory, &s->claim, 2 * (size_t)s->reader.length);
+        window_expect(s->http2, (size_t)s->reader.length + FRAME_HEAD);
     }
     if (!s->claim.waiting) {
         widen(s);
@@ -307,6 +327,7 @@ void stream_data(struct stream *s, struct bytes in)
 {
     if (s->page != NULL) {
         http_request_data(s->page, in);
+        stream_recount(s);
         return;
     }
     if (s->claim.share != NULL && s->reader.in_message) {
