@@ -177,6 +177,7 @@ struct client_options session_options(const struct session *s, const char *const
         .keepalive_time_ms = client_ping_ms(milliseconds(s->call, "keepalive-time")),
         .keepalive_timeout_ms = milliseconds(s->call, "keepalive-timeout"),
         .max_receive_bytes = (size_t)cli_number(s->call, "max-recv-bytes"),
+        .window_bytes = CLIENT_WIDE_WINDOW,
     };
     login_apply(&s->login, &options);
     return options;

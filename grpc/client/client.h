@@ -45,6 +45,9 @@ struct client_tokens {
     void *owner;
 };
 
+/* A receive window that fills a distant link. grpc-go's windows grow to the same size. */
+#define CLIENT_WIDE_WINDOW (16u << 20)
+
 /* All strings are copied. */
 struct client_options {
     /* NULL-terminated: "127.0.0.1:2379", "http://host:port", "https://host:port", "unix:///path" */
@@ -64,7 +67,7 @@ struct client_options {
     uint64_t keepalive_time_ms;    /* send a PING after this much silence, while there are calls; 0 = never */
     uint64_t keepalive_timeout_ms; /* time to wait for the PING's ack; 0 = 6 s */
     size_t max_receive_bytes;      /* 0 = 2^31 - 1 */
-    uint32_t window_bytes;         /* receive window of a stream; 0 = 4 MiB */
+    uint32_t window_bytes;         /* receive window of a stream, until a longer message comes; 0 = 4 MiB */
     /* Used for https endpoints and, with tls_always, for endpoints without a scheme. */
     const struct tls_options *tls;
     struct tls *shared_tls; /* replaces `tls` for several clients of one loop; must outlive them */

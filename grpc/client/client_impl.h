@@ -108,6 +108,7 @@ struct client_call {
     struct outgoing out;
     struct frame_reader reader;
     struct buffer backlog;
+    size_t backlog_read; /* bytes at its start that were delivered */
     bool half_close, deferred, held, was_full, ended, in_callback, headers_delivered;
     bool has_status;
     /* A copy of the sent messages for a possible retry, kept until the first response arrives. */

@@ -295,11 +295,8 @@ static void greet(struct client_link *link)
     };
     nghttp2_session_client_new2(&link->session, link->client->callbacks, link, link->client->session_options);
     nghttp2_submit_settings(link->session, NGHTTP2_FLAG_NONE, settings, link->client->options.for_status ? 3 : 2);
-    if (window > 65535) {
-        uint64_t whole = (uint64_t)window * 4;
-        nghttp2_session_set_local_window_size(link->session, NGHTTP2_FLAG_NONE, 0,
-                                              whole > INT32_MAX ? INT32_MAX : (int32_t)whole);
-    }
+    /* Only the streams' windows bound memory, because on_data renews this one at once. */
+    nghttp2_session_set_local_window_size(link->session, NGHTTP2_FLAG_NONE, 0, 4 * CLIENT_WIDE_WINDOW);
 }
 
 /* For a Unix socket, the certificate must match the socket's file name. */

@@ -19,31 +19,43 @@ static void fail_call(struct client_call *call, enum grpc_code code, const char 
     client_end(call, code, text);
 }
 
-static void read_messages(struct client_call *call, struct bytes in)
+/* A message is buffered whole in any case, so a window below its length would only add round trips. */
+static void widen(struct client_call *call)
+{
+    int32_t wanted = (int32_t)(call->reader.length < CLIENT_WIDE_WINDOW ? call->reader.length : CLIENT_WIDE_WINDOW);
+    if (call->reader.in_message && call->link != NULL && call->id != 0 &&
+        wanted > nghttp2_session_get_stream_effective_local_window_size(call->link->session, call->id)) {
+        nghttp2_session_set_local_window_size(call->link->session, NGHTTP2_FLAG_NONE, call->id, wanted);
+    }
+}
+
+/* Delivers messages until the call is held or ends. Returns the input that a held call has left. */
+static struct bytes read_messages(struct client_call *call, struct bytes in)
 {
     while (!call->ended && !call->held) {
         struct bytes message;
         bool compressed;
         enum frame_result result = frame_read(&call->reader, &in, &message, &compressed);
         if (result == FRAME_MORE) {
-            return;
+            widen(call);
+            break;
         }
         if (result == FRAME_TOO_LONG) {
             fail_call(call, GRPC_RESOURCE_EXHAUSTED,
                       arena_printf(&call->arena, "grpc: received message larger than max (%u vs. %zu)",
                                    call->reader.length, call->reader.limit));
-            return;
+            break;
         }
         if (result == FRAME_BAD_FLAG) {
             fail_call(call, GRPC_INTERNAL,
                       arena_printf(&call->arena, "grpc: received unexpected payload format %u", call->reader.head[0]));
-            return;
+            break;
         }
         struct buffer unpacked = {0};
         if (compressed && gzip_unpack(message, call->reader.limit, &unpacked, NULL, NULL) != 0) {
             buffer_free(&unpacked);
             fail_call(call, GRPC_INTERNAL, "grpc: failed to decompress the received message");
-            return;
+            break;
         }
         client_answered(call);
         if (call->handler->on_message != NULL) {
@@ -51,9 +63,7 @@ static void read_messages(struct client_call *call, struct bytes in)
         }
         buffer_free(&unpacked);
     }
-    if (call->held && !call->ended) {
-        buffer_append(&call->backlog, in.data, in.len);
-    }
+    return call->held && !call->ended ? in : (struct bytes){0};
 }
 
 /* The conventional mapping from an HTTP status to a gRPC code, for a response without grpc-status. */
@@ -101,21 +111,35 @@ static void stream_over(struct client_call *call, uint32_t error_code)
     }
 }
 
+/* A slow reader takes megabytes of backlog one message at a time, so the rest is moved only now and then. */
+static void read_backlog(struct client_call *call)
+{
+    struct buffer backlog = call->backlog;
+    call->backlog = (struct buffer){0}; /* on_message may call client_hold */
+    struct bytes unread = bytes_skip(buffer_bytes(&backlog), call->backlog_read);
+    struct bytes rest = read_messages(call, unread);
+    if (!call->ended) {
+        client_wire_consume(call, unread.len - rest.len);
+    }
+    call->backlog_read = backlog.len - rest.len;
+    if (call->backlog_read > backlog.len / 4) {
+        call->backlog_read = 0;
+        buffer_append(&call->backlog, rest.data, rest.len);
+        buffer_free(&backlog);
+    } else {
+        call->backlog = backlog;
+    }
+}
+
 void client_hold(struct client_call *call, bool hold)
 {
     call->held = hold;
     if (hold || call->backlog.len == 0) {
         return;
     }
-    struct buffer backlog = call->backlog;
-    call->backlog = (struct buffer){0};
     bool outer = call->in_callback;
     call->in_callback = true;
-    read_messages(call, buffer_bytes(&backlog));
-    if (!call->ended) {
-        client_wire_consume(call, backlog.len - call->backlog.len);
-    }
-    buffer_free(&backlog);
+    read_backlog(call);
     if (call->over && call->backlog.len == 0) {
         stream_over(call, call->over_code);
     }
@@ -214,7 +238,8 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
         return 0;
     }
     call->in_callback = true;
-    read_messages(call, bytes_of(data, len));
+    struct bytes rest = read_messages(call, bytes_of(data, len));
+    buffer_append(&call->backlog, rest.data, rest.len);
     if (!call->ended) {
         client_wire_consume(call, len - call->backlog.len);
     }

@@ -178,6 +178,25 @@ static void test_a_held_call_returns_credit_only_for_what_it_has_delivered(void 
     raw_http2_close(&server);
 }
 
+static void test_a_long_message_widens_its_window(void **state)
+{
+    static const struct client_handler handler = {.on_end = on_end};
+    struct bed *bed = *state;
+    struct observed observed = {0};
+    struct raw_http2 server;
+    struct client_call *call =
+        client_open(bed->client, "/a/Range", &handler, &(struct client_call_options){.state = &observed});
+    raw_http2_accept(&server, bed->listener, &bed->loop);
+    raw_http2_receive(&server, 20);
+    raw_http2_frame(&server, NGHTTP2_SETTINGS, NGHTTP2_FLAG_ACK, 0, "", 0);
+    raw_http2_headers(&server, 1, 0, ANSWER);
+    raw_http2_frame(&server, NGHTTP2_DATA, 0, 1, "\0\4\0\0\0", 5); /* announces 64 MiB */
+    server.all = true;
+    assert_string_equal(raw_http2_receive(&server, 20), "WINDOW_UPDATE 1 12582912\n");
+    client_cancel(call);
+    raw_http2_close(&server);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -185,6 +204,7 @@ int main(void)
         TEST(test_calls_go_on_beside_a_connection_that_is_to_end),
         TEST(test_a_client_may_go_while_a_connection_is_to_end),
         TEST(test_a_held_call_returns_credit_only_for_what_it_has_delivered),
+        TEST(test_a_long_message_widens_its_window),
         TEST(test_a_connection_is_replaced_before_it_runs_out_of_stream_ids),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
