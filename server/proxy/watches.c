@@ -35,19 +35,13 @@ void watch_stream_send(struct watcher *w, const Etcdserverpb__WatchResponse *ans
 
 static struct watcher *find(const struct viewer *viewer, int64_t id)
 {
-    list_each(node, &viewer->watchers)
-    {
-        struct watcher *w = container_of(node, struct watcher, mine);
-        if (w->begun && w->id == id) {
-            return w;
-        }
-    }
-    return NULL;
+    struct keymap_node *node = keymap_find(&viewer->by_id, bytes_of(&id, sizeof id));
+    return node == NULL ? NULL : container_of(node, struct watcher, id_node);
 }
 
 static int64_t choose_id(struct viewer *viewer)
 {
-    while (viewer->numbered && find(viewer, viewer->next_id) != NULL) {
+    while (find(viewer, viewer->next_id) != NULL) {
         viewer->next_id++;
     }
     return viewer->next_id++;
@@ -77,6 +71,9 @@ void viewer_end(struct watcher *w)
 static void free_watcher(struct watcher *w)
 {
     viewer_end(w);
+    if (w->begun) {
+        keymap_remove(&w->viewer->by_id, &w->id_node);
+    }
     list_remove(&w->mine);
     free(w);
 }
@@ -85,7 +82,10 @@ void watch_stream_created(struct watcher *w, const Etcdserverpb__WatchResponse *
 {
     struct viewer *viewer = w->viewer;
     w->id = answer->canceled ? NO_ID : w->id != 0 ? w->id : choose_id(viewer);
-    w->begun = true;
+    w->begun = !answer->canceled;
+    if (w->begun) {
+        keymap_insert(&viewer->by_id, &w->id_node, bytes_of(&w->id, sizeof w->id));
+    }
     call_resume(viewer->call);
     watch_stream_send(w, answer, NULL);
     if (answer->canceled) {
@@ -126,7 +126,6 @@ static void create(struct viewer *viewer, Etcdserverpb__WatchCreateRequest *requ
                           .next = request->start_revision,
                           .progress = request->progress_notify,
                           .prev_kv = request->prev_kv};
-    viewer->numbered = viewer->numbered || w->id != 0;
     viewer->all->watchers++;
     list_push_back(&viewer->watchers, &w->mine);
     call_hold(viewer->call);
@@ -215,6 +214,7 @@ static void free_watchers(struct viewer *viewer)
     while (!list_empty(&viewer->watchers)) {
         free_watcher(list_first(&viewer->watchers, struct watcher, mine));
     }
+    keymap_free(&viewer->by_id);
 }
 
 static void on_cancel(struct call *call, int reason)
@@ -238,6 +238,7 @@ void watches_open(struct watches *watches, struct call *call)
     viewer->all = watches;
     viewer->call = call;
     list_init(&viewer->watchers);
+    keymap_init(&viewer->by_id, watches->kinds.seed);
     etcdserverpb__response_header__init(&viewer->header);
     etcdserverpb__response_header__init(&viewer->progress);
     call->state = viewer;

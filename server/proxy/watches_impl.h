@@ -41,8 +41,8 @@ struct viewer {
     struct watches *all;
     struct call *call;
     struct list watchers; /* of watcher.mine */
+    struct keymap by_id;  /* of watcher.id_node: those that have begun */
     int64_t next_id;
-    bool numbered;                         /* the client has chosen a watch ID itself */
     Etcdserverpb__ResponseHeader header;   /* the last header sent to the client */
     size_t asked;                          /* watchers whose progress is awaited */
     Etcdserverpb__ResponseHeader progress; /* the lowest progress reported so far */
@@ -51,6 +51,7 @@ struct viewer {
 /* A watch of a client. */
 struct watcher {
     struct list mine, among;
+    struct keymap_node id_node;
     struct viewer *viewer;
     struct upstream *upstream; /* NULL: the member has cancelled the watch */
     int64_t id;
