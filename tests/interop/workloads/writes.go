@@ -34,12 +34,12 @@ func writes(c *v3.Client) {
 
 // holes frees every other page of the database, so that no larger value fits into the free space.
 func holes(c *v3.Client) {
-	const size = 3000
-	batches(c, scaled(60_000), size, func(i int) v3.Op { return v3.OpPut(key([]string{"kept/", "freed/"}[i%2], i), value(i, size)) })
+	const size = 2100 // one page in LMDB
+	batches(c, scaled(200_000), size, func(i int) v3.Op { return v3.OpPut(key([]string{"kept/", "freed/"}[i%2], i), value(i, size)) })
 	commit(c)
-	putsDuring(c, "30,000 deletes and their compaction", func() {
+	putsDuring(c, "100,000 deletes and their compaction", func() {
 		must(c.Delete(ctx, "freed/", v3.WithPrefix()))
 		compactAll(c)
 	})
-	write(c, "Put 10 KB, fragmented database", func() { fill(c, "larger/", scaled(5000), 10_000) })
+	write(c, "Put 10 KB beside 100,000 free pages", func() { fill(c, "larger/", scaled(5000), 10_000) })
 }
