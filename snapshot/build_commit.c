@@ -106,7 +106,9 @@ void build_commit_add(struct build_commit *c, enum backend_table table, struct b
 
 bool build_commit_is_full(const struct build_commit *c)
 {
-    return c->filling->count == BUILD_BATCH_OPS || c->filling->data.len >= BUILD_BATCH_BYTES;
+    /* In a server, any thread of a pool may commit, and each keeps the heap that LMDB needed for one batch. */
+    const size_t most_bytes = c->threaded ? BUILD_BATCH_BYTES : BUILD_BATCH_BYTES / 4;
+    return c->filling->count == BUILD_BATCH_OPS || c->filling->data.len >= most_bytes;
 }
 
 int build_commit_batch(struct build_commit *c, uint64_t index, uint64_t term)

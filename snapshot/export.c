@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "snapshot/bbolt/outline.h"
 #include "snapshot/bbolt/page_tree.h"
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -20,7 +21,7 @@ struct snapshot_export {
     EVP_MD_CTX *digest;
     struct page_tree tree;
     struct page_meta meta; /* complete after the first pass */
-    bool planned, metas_out;
+    bool outlined, planned, metas_out;
 
     /* The state of the current pass. */
     unsigned table;       /* position in snapshot_tables */
@@ -69,7 +70,11 @@ static void put_metas(struct snapshot_export *e)
     struct page_meta before = e->meta;
     before.txid--;
     page_meta_put(page, 0, &e->meta);
+    if (e->outlined) {
+        outline_put(page, e->roots);
+    }
     put(&e->sink, page, sizeof page);
+    memset(page, 0, sizeof page);
     page_meta_put(page, 1, &before);
     put(&e->sink, page, sizeof page);
     e->metas_out = true;
@@ -169,6 +174,11 @@ struct snapshot_export *snapshot_export_new(struct backend_read *view, bool chec
     }
     pass_begin(e);
     return e;
+}
+
+void snapshot_export_add_outline(struct snapshot_export *e)
+{
+    e->outlined = true;
 }
 
 void snapshot_export_free(struct snapshot_export *e)

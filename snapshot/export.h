@@ -19,6 +19,8 @@ struct snapshot_export;
 /* checksum: also compute the SHA-256. Snapshots for clients end with it; Raft snapshots have none. */
 struct snapshot_export *snapshot_export_new(struct backend_read *view, bool checksum);
 void snapshot_export_free(struct snapshot_export *e); /* NULL is allowed */
+/* For a snapshot that goes to another member (snapshot/bbolt/outline.h). Call it before the second pass. */
+void snapshot_export_add_outline(struct snapshot_export *e);
 
 /* Runs the first pass for about `rows` records. Returns SNAPSHOT_MORE, SNAPSHOT_DONE or ERR_CORRUPT_DATA. */
 int snapshot_export_plan(struct snapshot_export *e, size_t rows);

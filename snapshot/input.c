@@ -71,6 +71,20 @@ bool snapshot_input_is_lmdb(struct snapshot_source *source)
     return found;
 }
 
+bool snapshot_input_file_is_lmdb(const char *path)
+{
+    struct snapshot_file file;
+    uint8_t start[PAGE_META_END];
+    struct page_meta meta;
+    int failed;
+    /* A value in a bbolt file can look like LMDB's second meta page, so bbolt is ruled out first. */
+    bool found = snapshot_file_open(&file, path) == 0 &&
+                 file.source.read(&file.source, 0, start, sizeof start, &failed) == 0 &&
+                 page_meta_get(start, &meta) != NULL && snapshot_input_is_lmdb(&file.source);
+    snapshot_file_close(&file);
+    return found;
+}
+
 static int open_backend(struct snapshot_input *input)
 {
     const struct backend_lmdb_config config = {.path = input->path, .read_only = true};

@@ -49,6 +49,7 @@ bool snapshot_input_is_no_database(const struct snapshot_input *input);
 
 /* Detects an LMDB file by its first two pages, one of which may be corrupt. */
 bool snapshot_input_is_lmdb(struct snapshot_source *source);
+bool snapshot_input_file_is_lmdb(const char *path); /* false if it cannot be read */
 
 enum snapshot_input_kind snapshot_input_kind(const struct snapshot_input *input);
 /* The member that a kedge database belongs to; 0 for other formats. */

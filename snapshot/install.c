@@ -3,8 +3,10 @@
 
 #include "base/error.h"
 #include "snapshot/bbolt/reader.h"
+#include "snapshot/bbolt/stream_check.h"
 #include "snapshot/build.h"
 #include <errno.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +17,10 @@ struct snapshot_install {
     struct snapshot_file file;
     struct snapshot_source *source; /* reads `file`, or is config.source */
     struct snapshot_reader *reader;
+    struct stream_check *stream; /* takes the place of the reader if the snapshot is fed */
+    bool arrived;                /* the stream is complete and valid */
     struct snapshot_build *build;
+    int build_error;
     char reason[1024];
 };
 
@@ -35,7 +40,9 @@ static int visit_bucket(struct snapshot_visitor *visitor, struct bytes name)
 
 static int visit_row(struct snapshot_visitor *visitor, struct bytes key, struct bytes value)
 {
-    return snapshot_build_row(((struct snapshot_install *)visitor)->build, key, value);
+    struct snapshot_install *i = (struct snapshot_install *)visitor;
+    i->build_error = snapshot_build_row(i->build, key, value);
+    return i->build_error;
 }
 
 static int begin(struct snapshot_install *i)
@@ -90,6 +97,30 @@ int snapshot_install_step(struct snapshot_install *i, size_t rows)
     return result == SNAPSHOT_DONE ? finish(i) : result;
 }
 
+int snapshot_install_feed(struct snapshot_install *i, struct bytes data)
+{
+    if (i->stream == NULL) {
+        i->stream = stream_check_new();
+        stream_check_visit(i->stream, &i->visitor);
+        int error = snapshot_build_begin(i->build);
+        if (error != 0) {
+            return error;
+        }
+    }
+    const enum stream_check_state state = stream_check_feed(i->stream, data);
+    i->arrived = state == STREAM_CHECK_VALID;
+    if (state == STREAM_CHECK_UNKNOWN && i->build_error == 0) {
+        return fail(i, ERR_CORRUPT_DATA, "%s: offset %" PRIu64 ": invalid page", i->config.snapshot,
+                    stream_check_offset(i->stream));
+    }
+    return i->build_error;
+}
+
+int snapshot_install_end(struct snapshot_install *i)
+{
+    return i->arrived ? finish(i) : fail(i, ERR_CORRUPT_DATA, "%s: the snapshot is incomplete", i->config.snapshot);
+}
+
 const char *snapshot_install_reason(const struct snapshot_install *i)
 {
     return i->reason[0] != '\0' ? i->reason : snapshot_build_reason(i->build);
@@ -107,6 +138,7 @@ void snapshot_install_free(struct snapshot_install *i)
         return;
     }
     snapshot_build_free(i->build);
+    stream_check_free(i->stream);
     snapshot_reader_free(i->reader);
     snapshot_file_close(&i->file);
     free(i);

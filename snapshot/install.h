@@ -33,11 +33,16 @@ struct snapshot_install *snapshot_install_new(const struct snapshot_install_conf
 /* Converts about `rows` records. SNAPSHOT_MORE; SNAPSHOT_DONE: the file is complete, synced and closed;
  * ERR_CORRUPT_DATA: the snapshot is refused; ERR_DISK_FULL, ERR_IO, ERR_ABSENT (no such snapshot). */
 int snapshot_install_step(struct snapshot_install *i, size_t rows);
+/* Instead of the steps, for a snapshot with an outline (snapshot/bbolt/outline.h): converts its next bytes.
+ * config.snapshot is then only a name, and the caller checks any SHA-256. Returns 0 or an error as above. */
+int snapshot_install_feed(struct snapshot_install *i, struct bytes data);
+/* Call it after the last bytes were fed. SNAPSHOT_DONE or an error, as above. */
+int snapshot_install_end(struct snapshot_install *i);
 /* After an error: "FILE: offset N: what is wrong". */
 const char *snapshot_install_reason(const struct snapshot_install *i);
 /* Bytes of the snapshot read so far, and in total. */
 void snapshot_install_progress(const struct snapshot_install *i, uint64_t *done, uint64_t *all);
-/* Removes the new file unless a step returned SNAPSHOT_DONE. NULL is allowed. */
+/* Removes the new file unless it is complete. NULL is allowed. */
 void snapshot_install_free(struct snapshot_install *i);
 
 #endif

@@ -95,6 +95,9 @@ void snapshot_stream_begin(struct snapshot_stream *feed, struct core_view *view)
         backend_read_may_fail(view->read);
     }
     feed->export = snapshot_export_new(view->read, feed->checksum);
+    if (feed->outline) {
+        snapshot_export_add_outline(feed->export);
+    }
     feed->wanted = true;
     work_next(feed);
 }

@@ -41,11 +41,12 @@ struct snapshot_consumer {
     void (*closed)(struct snapshot_stream *feed);
 };
 
-/* The owner embeds this, zeroes it and sets the first four fields. */
+/* The owner embeds this, zeroes it and sets the first five fields. */
 struct snapshot_stream {
     const struct snapshot_consumer *target;
     size_t chunk_blobs; /* blobs per chunk; larger chunks delay the worker's other jobs for longer */
     bool checksum;
+    bool outline; /* see snapshot_export_add_outline */
     bool patient; /* see core_view.patient */
 
     struct core_view *view;        /* readable once `opened` is called */

@@ -3,17 +3,9 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "base/os/atomic_file.h"
-#include "base/os/deferred_unlink.h"
-#include "base/os/pinned_dir.h"
-#include "base/os/write_all.h"
-#include "base/os/writeback.h"
-#include <errno.h>
-#include <fcntl.h>
-#include <inttypes.h>
+#include "server/storage/incoming.h"
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 /* Reading from the connection pauses while more than this is queued for the writer thread. */
 #define WAITING_BYTES ((size_t)1 << 20)
@@ -25,56 +17,36 @@ struct snapshot_receive {
     /* A copy of the Raft message, kept if the transfer is aborted while the file is being saved. */
     struct raft_message message;
     struct raft_message_owner owner;
-    int file;
-    off_t written, settled; /* bytes written; bytes flushed to disk */
+    struct incoming *file;
     struct buffer waiting, writing;
     bool busy, paused, complete, saving;
-    int error; /* errno of the first failure */
+    int error;
+    const char *reason; /* of the error */
     uint64_t begun_ns;
-    char temporary[512], final[512];
 };
 
 /* --- on a pool thread --------------------------------------------------------------------------------------------- */
 
-static int save(struct snapshot_receive *in)
-{
-    uint64_t begun_ns = clock_monotonic_ns();
-    bool synced = fsync(in->file) == 0;
-    histogram_observe(&in->peers->snapshot_syncs, clock_monotonic_ns() - begun_ns);
-    bool saved = synced && atomic_file_commit(-1, in->temporary, in->final, ATOMIC_FILE_REPLACE) == 0;
-    if (saved && FAILPOINT_FAILS(snapDBDirSyncError, NULL)) {
-        return EIO;
-    }
-    return saved ? 0 : errno;
-}
-
 static void run(struct loop_work *work)
 {
     struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
-    if (in->file < 0) {
-        in->file = pinned_dir_open(in->temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-        in->error = in->file < 0 ? errno : 0;
-    }
-    if (in->error == 0) {
-        in->error = write_all(in->file, buffer_bytes(&in->writing));
-        in->written += (off_t)in->writing.len;
-    }
-    if (in->error == 0 && in->written - in->settled >= WRITEBACK_BYTES) {
-        in->error = writeback_file(in->file, in->settled, in->written);
-        in->settled = in->written;
-    }
+    in->error = incoming_write(in->file, buffer_bytes(&in->writing));
     if (in->error == 0 && in->saving) {
-        in->error = save(in);
+        uint64_t begun_ns = clock_monotonic_ns();
+        in->error = incoming_save(in->file, false);
+        histogram_observe(&in->peers->snapshot_syncs, clock_monotonic_ns() - begun_ns);
+    }
+    if (in->error != 0) {
+        in->reason = incoming_reason(in->file);
+    } else if (in->saving && FAILPOINT_FAILS(snapDBDirSyncError, NULL)) {
+        in->error = ERR_IO;
+        in->reason = error_text(ERR_IO);
     }
 }
 
 static void clean_up(struct loop_work *work)
 {
-    struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
-    if (in->file >= 0) {
-        close(in->file);
-    }
-    deferred_unlink(in->temporary);
+    incoming_free(container_of(work, struct snapshot_receive, work)->file);
 }
 
 static void cleaned_up(struct loop_work *work)
@@ -112,11 +84,10 @@ static void done(struct snapshot_receive *in)
 {
     struct peer_snapshot *snapshot = in->snapshot;
     struct peers *peers = in->peers;
-    char reason[128] = "";
-    int error = 0;
-    if (in->error != 0) {
-        error = in->error == ENOSPC ? ERR_DISK_FULL : ERR_IO;
-        snprintf(reason, sizeof reason, "%s", strerror(in->error));
+    char reason[512] = "";
+    const int error = in->error;
+    if (error != 0) {
+        snprintf(reason, sizeof reason, "%s", in->reason);
     } else {
         histogram_observe(&peers->snapshot_receives, clock_monotonic_ns() - in->begun_ns);
         pass_to_raft(peers, snapshot->message);
@@ -167,16 +138,12 @@ static void go_on(struct snapshot_receive *in)
 
 int snapshot_receive_begin(void *owner, struct peer_snapshot *snapshot)
 {
-    static unsigned number;
     struct peers *peers = owner;
     struct snapshot_receive *in = mem_zalloc(sizeof *in);
     in->peers = peers;
     in->snapshot = snapshot;
-    in->file = -1;
+    in->file = incoming_new(&peers->member->generation, snapshot->message->snapshot);
     in->begun_ns = clock_monotonic_ns();
-    snprintf(in->temporary, sizeof in->temporary, "%s/tmp%u.snap.db", peers->member->snap_dir, number++);
-    snprintf(in->final, sizeof in->final, "%s/%016" PRIx64 ".snap.db", peers->member->snap_dir,
-             snapshot->message->snapshot.index);
     snapshot->state = in;
     return 0;
 }

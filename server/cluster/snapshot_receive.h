@@ -1,5 +1,5 @@
-/* Receives a Raft snapshot from the leader into DIR/member/snap. Another thread writes the data as it arrives, syncs
- * the file and renames it to INDEX.snap.db. Raft is notified only after that (peer.md "/raft/snapshot"). These are
+/* Receives a Raft snapshot from the leader into DIR/member/snap. Another thread saves the data as it arrives
+ * (server/storage/incoming.h). Raft is notified only when the file is durable (peer.md "/raft/snapshot"). These are
  * callbacks for struct peer_events; owner is a struct peers. */
 #ifndef SERVER_CLUSTER_SNAPSHOT_RECEIVE_H
 #define SERVER_CLUSTER_SNAPSHOT_RECEIVE_H

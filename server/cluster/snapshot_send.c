@@ -102,7 +102,7 @@ void snapshot_send_start(struct peers *peers, const struct raft_message *message
     struct outgoing_export *snapshot = mem_zalloc(sizeof *snapshot);
     snapshot->peers = peers;
     snapshot->message = *message;
-    snapshot->feed = (struct snapshot_stream){.target = &target, .chunk_blobs = CHUNK_BLOBS};
+    snapshot->feed = (struct snapshot_stream){.target = &target, .chunk_blobs = CHUNK_BLOBS, .outline = true};
     list_push_back(&peers->snapshots, &snapshot->node);
     checkpoint_v2_json(core_kv(peers->member->core), &snapshot->v2);
     snapshot_stream_begin(&snapshot->feed, view);

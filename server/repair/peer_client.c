@@ -148,13 +148,13 @@ static int refused(struct start *start, const struct ask_request *request, char 
     return request->status == REFUSAL_OFF || request->status == REFUSAL_DECLINED ? ERR_NOT_CAPABLE : ERR_AGAIN;
 }
 
-int peer_client_download(const struct config *config, struct start *start, const struct survey_peer *peer,
-                         uint64_t min_index, struct raft_position *at, char **reason)
+int peer_client_download(const struct config *config, const struct generation_config *generation, struct start *start,
+                         const struct survey_peer *peer, uint64_t min_index, struct raft_position *at, char **reason)
 {
     const char *path = arena_printf(&start->arena, REPAIR_SNAPSHOT_PATH "?min-index=%" PRIu64, min_index);
     struct ask_request request = request_to(start, peer, start->facts.files.self.node_id, path);
     struct peer_download download = {
-        .config = config, .snap_dir = start->settings.snap_dir, .min_index = min_index, .arena = &start->arena};
+        .config = config, .generation = generation, .min_index = min_index, .arena = &start->arena};
     peer_download_run(&download, &request);
     if (request.failure != NULL && download.frame.part >= FRAME_DATABASE && !download.failed_locally) {
         log_warn("failed to download a snapshot", log_hex("remote-peer-id", peer->member->id),

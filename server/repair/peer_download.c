@@ -2,15 +2,10 @@
 #include "server/repair/peer_download.h"
 
 #include "base/log.h"
-#include "base/os/atomic_file.h"
 #include "base/os/clock.h"
-#include "base/os/deferred_unlink.h"
 #include "base/os/dir.h"
-#include "base/os/write_all.h"
-#include "base/os/writeback.h"
 #include "base/text/human.h"
 #include "core/repair/restart.h"
-#include "server/storage/generation.h"
 #include "server/storage/wal_settings.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -27,10 +22,10 @@ static uint64_t now_ms(void)
     return clock_monotonic_ns() / 1000000;
 }
 
-static const char *disk_failure(struct peer_download *download, int error)
+static const char *file_failure(struct peer_download *download, int error)
 {
-    download->failed_locally = true;
-    return arena_printf(download->arena, "cannot write %s: %s", download->temporary, strerror(error));
+    download->failed_locally = error != ERR_CORRUPT_DATA;
+    return arena_printf(download->arena, "%s", incoming_reason(download->file));
 }
 
 static const char *begin_database(struct peer_download *download)
@@ -40,42 +35,41 @@ static const char *begin_database(struct peer_download *download)
         return arena_printf(download->arena, "the snapshot is at index %" PRIu64 ", but %" PRIu64 " is needed",
                             frame->at.index, download->min_index);
     }
-    download->file = open(download->temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (download->file < 0) {
-        return disk_failure(download, errno);
+    const char *snap_dir = download->generation->snap_dir;
+    const int dir = open(snap_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0) {
+        download->failed_locally = true;
+        return arena_printf(download->arena, "cannot open %s: %s", snap_dir, strerror(errno));
     }
     const uint64_t needed = restart_download_bytes(frame->database_bytes, wal_settings_segment_bytes());
-    const uint64_t available = dir_free_bytes(download->file);
+    const uint64_t available = dir_free_bytes(dir);
+    close(dir);
     if (available < needed) {
         download->failed_locally = true;
         return arena_printf(
             download->arena,
             "the snapshot and the new database need %s in %s, but only %s is free: free some space, for "
             "example by moving %s/damaged to another disk",
-            human_bytes(download->arena, needed), download->snap_dir, human_bytes(download->arena, available),
+            human_bytes(download->arena, needed), snap_dir, human_bytes(download->arena, available),
             download->config->data_dir);
     }
+    download->file = incoming_new(download->generation, frame->at);
     log_info("downloading a snapshot from a peer", log_uint("snapshot-index", frame->at.index),
              log_uint("bytes", frame->database_bytes));
     download->logged_ms = now_ms();
     return NULL;
 }
 
-/* Paces the writeback, because other members' WALs may be on the same disk. */
 static const char *write_database(struct peer_download *download, struct bytes data)
 {
-    int error = write_all(download->file, data);
+    int error = incoming_write(download->file, data);
     download->written += data.len;
-    if (error == 0 && download->written - download->settled >= (uint64_t)WRITEBACK_BYTES) {
-        error = writeback_file(download->file, (off_t)download->settled, (off_t)download->written);
-        download->settled = download->written;
-    }
     if (now_ms() >= download->logged_ms + LOG_EVERY_MS) {
         download->logged_ms = now_ms();
         log_info("still downloading a snapshot", log_uint("received-bytes", download->written),
                  log_uint("bytes", download->frame.database_bytes));
     }
-    return error == 0 ? NULL : disk_failure(download, error);
+    return error == 0 ? NULL : file_failure(download, error);
 }
 
 static const char *receive(void *arg, struct bytes in)
@@ -85,7 +79,7 @@ static const char *receive(void *arg, struct bytes in)
     while (failure == NULL && in.len > 0) {
         struct bytes database;
         failure = peer_frame_read(&download->frame, &in, &database);
-        if (failure == NULL && download->frame.part == FRAME_DATABASE && download->file < 0) {
+        if (failure == NULL && download->frame.part == FRAME_DATABASE && download->file == NULL) {
             failure = begin_database(download);
         }
         if (failure == NULL && database.len > 0) {
@@ -103,21 +97,18 @@ static const char *commit(struct peer_download *download)
     if (download->frame.part != FRAME_END) {
         return "the snapshot is incomplete";
     }
-    char *path =
-        generation_snapshot(&(struct generation_config){.snap_dir = download->snap_dir}, download->frame.at.index);
-    int error = atomic_file_commit(download->file, download->temporary, path, ATOMIC_FILE_REPLACE) == 0 ? 0 : errno;
+    char *path = generation_snapshot(download->generation, download->frame.at.index);
+    int error = incoming_save(download->file, true);
     if (error == 0) {
         log_info("downloaded a snapshot from a peer", log_str("path", path), log_uint("bytes", download->written),
                  log_uint("took-ms", now_ms() - download->begun_ms));
     }
     free(path);
-    return error == 0 ? NULL : disk_failure(download, error);
+    return error == 0 ? NULL : file_failure(download, error);
 }
 
 void peer_download_run(struct peer_download *download, struct ask_request *request)
 {
-    download->temporary = arena_printf(download->arena, "%s/tmp.repair", download->snap_dir);
-    download->file = -1;
     download->begun_ms = now_ms();
     request->receive = receive;
     request->arg = download;
@@ -126,10 +117,5 @@ void peer_download_run(struct peer_download *download, struct ask_request *reque
     if (request->failure == NULL) {
         request->failure = commit(download);
     }
-    if (download->file >= 0) {
-        close(download->file);
-        if (request->failure != NULL) {
-            deferred_unlink(download->temporary);
-        }
-    }
+    incoming_free(download->file);
 }

@@ -4,11 +4,12 @@
 
 #include "server/repair/peer_frame.h"
 #include "server/startup/ask.h"
+#include "server/storage/incoming.h"
 
 /* The caller zeroes this struct and sets the first four fields. */
 struct peer_download {
     const struct config *config;
-    const char *snap_dir;
+    const struct generation_config *generation;
     uint64_t min_index;
     struct arena *arena; /* for error messages */
 
@@ -16,9 +17,8 @@ struct peer_download {
     bool failed_locally;     /* this member's disk is the cause, so no other peer can do better */
 
     /* private */
-    const char *temporary;
-    int file;
-    uint64_t written, settled;
+    struct incoming *file;
+    uint64_t written;
     uint64_t begun_ms, logged_ms;
 };
 

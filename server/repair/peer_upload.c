@@ -130,13 +130,14 @@ int peer_upload_start(struct peer_upload **slot, struct member *member, struct h
 {
     static const struct snapshot_consumer consumer = {.ready = ready, .failed = failed, .closed = closed};
     struct peer_upload *upload = mem_alloc(sizeof *upload);
-    *upload = (struct peer_upload){.slot = slot,
-                                   .member = member,
-                                   .request = request,
-                                   .stream = {.target = &consumer, .chunk_blobs = CHUNK_BLOBS, .checksum = true},
-                                   .timer = {.fire = send_padding},
-                                   .to = to,
-                                   .begun_ms = loop_now_ms(member->loop)};
+    *upload = (struct peer_upload){
+        .slot = slot,
+        .member = member,
+        .request = request,
+        .stream = {.target = &consumer, .chunk_blobs = CHUNK_BLOBS, .checksum = true, .outline = true},
+        .timer = {.fire = send_padding},
+        .to = to,
+        .begun_ms = loop_now_ms(member->loop)};
     int error = snapshot_stream_open_for_member(&upload->stream, member->core);
     if (error != 0) {
         free(upload);

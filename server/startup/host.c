@@ -245,7 +245,7 @@ static int download(struct start *start, const struct survey_peer *peer, uint64_
     take_ids(start);
     repair_restart_allow(NULL); /* a fault in the new database must not cause an endless download loop */
     data_dir_remove_leftovers(member);
-    int error = peer_client_download(member->config, start, peer, min_index, at, reason);
+    int error = peer_client_download(member->config, &member->generation, start, peer, min_index, at, reason);
     if (error != 0) {
         return error;
     }

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/os/deferred_unlink.h"
 #include "kv/cluster/provenance.h"
-#include "snapshot/install.h"
+#include "snapshot/input.h"
 #include <dirent.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -38,31 +38,23 @@ static int run_install(struct snapshot_install *install, const atomic_bool *give
     return progress;
 }
 
-/* Converts the snapshot to a new backend at `path`. */
-static int install(const struct generation_config *config, struct raft_position at, const char *path,
-                   const atomic_bool *give_up, char **reason)
+struct snapshot_install *generation_converter(const struct generation_config *config, struct raft_position at,
+                                              const char *snapshot, const char *path, struct generation_marks *marks)
 {
-    uint8_t id[8], cluster[8];
-    char *snapshot = generation_snapshot(config, at.index);
-    put_be64(id, config->member_id);
-    put_be64(cluster, config->cluster_id);
-    const struct backend_op rows[] = {
-        {BACKEND_PUT, BACKEND_KEDGE, bytes_str(MARK_MEMBER_ID), bytes_of(id, 8)},
-        {BACKEND_PUT, BACKEND_KEDGE, bytes_str(MARK_CLUSTER_ID), bytes_of(cluster, 8)},
-        kv_provenance_row(KV_COPIED),
-    };
+    *marks = (struct generation_marks){
+        .rows = {{BACKEND_PUT, BACKEND_KEDGE, bytes_str(MARK_MEMBER_ID), {marks->member_id, 8}},
+                 {BACKEND_PUT, BACKEND_KEDGE, bytes_str(MARK_CLUSTER_ID), {marks->cluster_id, 8}},
+                 kv_provenance_row(KV_COPIED)}};
+    put_be64(marks->member_id, config->member_id);
+    put_be64(marks->cluster_id, config->cluster_id);
     const struct snapshot_install_config settings = {.snapshot = snapshot,
                                                      .backend = path,
                                                      .verify = true,
                                                      .index = at.index,
                                                      .term = at.term,
-                                                     .rows = rows,
-                                                     .row_count = sizeof rows / sizeof rows[0]};
-    struct snapshot_install *work = snapshot_install_new(&settings);
-    int error = run_install(work, give_up, reason);
-    snapshot_install_free(work);
-    free(snapshot);
-    return error;
+                                                     .rows = marks->rows,
+                                                     .row_count = sizeof marks->rows / sizeof marks->rows[0]};
+    return snapshot_install_new(&settings);
 }
 
 /* Opening verifies all pages and records again, and builds the index in the same pass. */
@@ -87,29 +79,55 @@ static int open_generation(const struct generation_config *config, const char *p
     return error;
 }
 
-static void remove_backend(const char *path)
+void generation_remove_file(const char *path)
 {
     char *lock = mem_printf("%s-lock", path);
     deferred_unlink(path);
-    unlink(lock);
+    deferred_unlink(lock);
     free(lock);
+}
+
+static int convert_and_open(const struct generation_config *config, struct raft_position at, const char *snapshot,
+                            const atomic_bool *give_up, struct generation *out, char **reason)
+{
+    char *path = mem_printf("%s/db.tmp.%016" PRIx64, config->snap_dir, at.index);
+    struct generation_marks marks;
+    struct snapshot_install *install = generation_converter(config, at, snapshot, path, &marks);
+    int error = run_install(install, give_up, reason);
+    snapshot_install_free(install);
+    if (error == 0) {
+        error = open_generation(config, path, out, reason);
+        if (error != 0) {
+            generation_remove_file(path);
+        }
+    }
+    free(path);
+    return error;
+}
+
+static int open_converted(const struct generation_config *config, struct raft_position at, const char *snapshot,
+                          struct generation *out, char **reason)
+{
+    int error = open_generation(config, snapshot, out, reason);
+    if (error == 0 && kv_applied_index(out->kv) != at.index) {
+        *reason = mem_printf("%s: the database is at index %" PRIu64 ", not %" PRIu64, snapshot,
+                             kv_applied_index(out->kv), at.index);
+        generation_close(out);
+        return ERR_CORRUPT_DATA;
+    }
+    return error;
 }
 
 int generation_build(const struct generation_config *config, struct raft_position at, const atomic_bool *give_up,
                      struct generation *out, char **reason)
 {
-    char *path = mem_printf("%s/db.tmp.%016" PRIx64, config->snap_dir, at.index);
+    char *snapshot = generation_snapshot(config, at.index);
     *out = (struct generation){0};
     *reason = NULL;
     FAILPOINT(applyBeforeOpenSnapshot);
-    int error = install(config, at, path, give_up, reason);
-    if (error == 0) {
-        error = open_generation(config, path, out, reason);
-        if (error != 0) {
-            remove_backend(path);
-        }
-    }
-    free(path);
+    int error = snapshot_input_file_is_lmdb(snapshot) ? open_converted(config, at, snapshot, out, reason)
+                                                      : convert_and_open(config, at, snapshot, give_up, out, reason);
+    free(snapshot);
     FAILPOINT(applyAfterOpenSnapshot);
     return error;
 }
@@ -132,7 +150,7 @@ int generation_copy(const struct generation_config *config, struct backend *from
         backend.beside_others = true;
         error = FAILPOINT_FAILS(defragdbFail, reason) ? ERR_IO : backend_open_lmdb(&backend, out, reason);
         if (error != 0) {
-            remove_backend(path);
+            generation_remove_file(path);
         }
     }
     free(path);
@@ -144,7 +162,7 @@ void generation_drop_copy(const struct generation_config *config, struct backend
     if (copy != NULL) {
         char *path = copy_path(config);
         backend_close(copy);
-        remove_backend(path);
+        generation_remove_file(path);
         free(path);
     }
 }
@@ -165,7 +183,7 @@ int generation_install(const struct generation_config *config, struct generation
 void generation_drop_snapshot(const struct generation_config *config, uint64_t index)
 {
     char *snapshot = generation_snapshot(config, index);
-    deferred_unlink(snapshot);
+    generation_remove_file(snapshot);
     free(snapshot);
 }
 
@@ -187,7 +205,7 @@ void generation_remove_snapshots(const struct generation_config *config, uint64_
         if (len > ending && strcmp(entry->d_name + len - ending, SNAPSHOT_ENDING) == 0 &&
             strtoull(entry->d_name, NULL, 16) <= index) {
             char *snapshot = mem_printf("%s/%s", config->snap_dir, entry->d_name);
-            deferred_unlink(snapshot);
+            generation_remove_file(snapshot);
             free(snapshot);
         }
     }

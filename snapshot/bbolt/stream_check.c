@@ -3,6 +3,7 @@
 #include "snapshot/bbolt/stream_check.h"
 
 #include "base/check.h"
+#include "snapshot/bbolt/outline.h"
 #include "snapshot/bbolt/reader_impl.h"
 #include <stdlib.h>
 
@@ -24,6 +25,10 @@ struct stream_check {
     /* A branch takes the place of its children, so the subtrees of one bucket stay in key order. */
     struct subtree subtrees[MOST_SUBTREES];
     size_t count;
+
+    struct snapshot_visitor *visitor; /* may be NULL; the fields below are used only with it */
+    uint64_t roots[SNAPSHOT_TABLES];
+    size_t buckets; /* how many are complete */
 };
 
 struct stream_check *stream_check_new(void)
@@ -31,6 +36,16 @@ struct stream_check *stream_check_new(void)
     struct stream_check *c = mem_zalloc(sizeof *c);
     c->reader = snapshot_reader_new(NULL, false);
     return c;
+}
+
+void stream_check_visit(struct stream_check *c, struct snapshot_visitor *visitor)
+{
+    c->visitor = visitor;
+}
+
+uint64_t stream_check_offset(const struct stream_check *c)
+{
+    return c->next_id * PAGE_BYTES;
 }
 
 static void subtree_free(struct subtree *tree)
@@ -50,6 +65,48 @@ void stream_check_free(struct stream_check *c)
     snapshot_reader_free(c->reader);
     buffer_free(&c->partial);
     free(c);
+}
+
+/* --- the visitor -------------------------------------------------------------------------------------------------- */
+
+static struct bytes bucket_name(size_t bucket)
+{
+    return bytes_str(backend_table_name(snapshot_tables[bucket]));
+}
+
+/* Call it after each valid page but the root. Tells the visitor if the next page starts a bucket. */
+static bool follow_outline(struct stream_check *c, struct bytes page)
+{
+    if (c->next_id == 0) {
+        if (!outline_is_present(page.data)) {
+            return false;
+        }
+        outline_get(page.data, c->roots);
+    } else if (c->next_id != c->roots[c->buckets]) {
+        return true;
+    } else if (c->count != ++c->buckets) {
+        return false;
+    }
+    return c->buckets == SNAPSHOT_TABLES || c->visitor->bucket(c->visitor, bucket_name(c->buckets)) == 0;
+}
+
+/* A visitor relies on the order of keys, so that check cannot wait for the leaf's parent. */
+static bool visit_row(struct stream_check *c, struct bytes key, struct bytes value)
+{
+    const struct subtree *leaf = &c->subtrees[c->count - 1];
+    if (leaf->first.len == 0 && c->count > c->buckets + 1) {
+        const struct bytes before = buffer_bytes(&leaf[-1].last);
+        if (before.len == 0 || bytes_compare(before, key) >= 0) {
+            return false;
+        }
+    }
+    return c->visitor->row(c->visitor, key, value) == 0;
+}
+
+/* Did the visitor get exactly the records that the root lists under this name? */
+static bool was_visited(const struct stream_check *c, size_t bucket, struct bytes name)
+{
+    return c->subtrees[bucket].id == c->roots[bucket] && bytes_equal(name, bucket_name(bucket));
 }
 
 /* --- pages -------------------------------------------------------------------------------------------------------- */
@@ -82,6 +139,9 @@ static bool take_leaf(struct stream_check *c, struct bytes page)
     uint64_t offset;
     int more;
     while ((more = reader_tree_next(r, &r->bucket, &key, &value, &is_bucket, &offset)) == 1 && !is_bucket) {
+        if (c->visitor != NULL && !visit_row(c, key, value)) {
+            return false;
+        }
         if (leaf->first.len == 0) {
             buffer_append(&leaf->first, key.data, key.len);
         }
@@ -111,7 +171,7 @@ static bool take_branch(struct stream_check *c, struct bytes page)
     if (reader_branch_open(c->reader, branch, page, c->next_id * PAGE_BYTES) != 0) {
         return false;
     }
-    size_t at = 0, count = branch->count;
+    size_t at = c->buckets, count = branch->count;
     while (at < c->count && c->subtrees[at].id != reader_branch_child(branch, 0)) {
         at++;
     }
@@ -143,7 +203,8 @@ static bool take_root(struct stream_check *c, struct bytes page)
         bool is_bucket;
         uint64_t offset;
         if (reader_tree_next(r, &r->root, &name, &value, &is_bucket, &offset) != 1 || !is_bucket ||
-            value.len < PAGE_BUCKET || get_le64(value.data) != c->subtrees[i].id) {
+            value.len < PAGE_BUCKET || get_le64(value.data) != c->subtrees[i].id ||
+            (c->visitor != NULL && !was_visited(c, i, name))) {
             return false;
         }
     }
@@ -156,6 +217,10 @@ static void take_page(struct stream_check *c, struct bytes page)
     struct page_head head = page_head_get(page.data);
     uint64_t end = c->next_id + page.len / PAGE_BYTES;
     bool valid = false, is_root = c->next_id >= 2 && c->next_id == meta->root;
+    if (c->visitor != NULL && is_root != (c->buckets == SNAPSHOT_TABLES)) {
+        c->state = STREAM_CHECK_UNKNOWN;
+        return;
+    }
     if (c->next_id < 2) {
         valid = take_meta(c, page);
     } else if (is_root) {
@@ -163,7 +228,8 @@ static void take_page(struct stream_check *c, struct bytes page)
     } else if (end <= meta->root) {
         valid = head.flags == PAGE_LEAF ? take_leaf(c, page) : head.flags == PAGE_BRANCH && take_branch(c, page);
     }
-    c->next_id = end;
+    valid = valid && (c->visitor == NULL || is_root || follow_outline(c, page));
+    c->next_id = valid ? end : c->next_id;
     c->state = !valid ? STREAM_CHECK_UNKNOWN : is_root ? STREAM_CHECK_VALID : STREAM_CHECK_MORE;
 }
 
@@ -176,7 +242,9 @@ static size_t page_length(const struct stream_check *c, struct bytes start)
         return PAGE_HEAD;
     }
     struct page_head head = page_head_get(start.data);
-    return head.id == c->next_id && head.overflow <= MOST_OVERFLOW ? ((size_t)head.overflow + 1) * PAGE_BYTES : 0;
+    /* No reader can take over from a visitor, so the reader's own limit applies. */
+    const uint64_t most_overflow = c->visitor != NULL ? c->reader->meta.high_water - c->next_id : MOST_OVERFLOW;
+    return head.id == c->next_id && head.overflow <= most_overflow ? ((size_t)head.overflow + 1) * PAGE_BYTES : 0;
 }
 
 enum stream_check_state stream_check_feed(struct stream_check *c, struct bytes data)

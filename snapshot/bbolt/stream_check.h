@@ -8,7 +8,7 @@
 #ifndef SNAPSHOT_BBOLT_STREAM_CHECK_H
 #define SNAPSHOT_BBOLT_STREAM_CHECK_H
 
-#include "base/bytes.h"
+#include "snapshot/bbolt/reader.h"
 
 enum stream_check_state {
     STREAM_CHECK_MORE,    /* valid so far */
@@ -20,6 +20,11 @@ struct stream_check;
 
 struct stream_check *stream_check_new(void);
 void stream_check_free(struct stream_check *c); /* NULL is allowed */
+/* Passes the records to a visitor as they arrive, before the file is known to be valid. The file then passes only if it
+ * has a correct outline (outline.h) and the visitor always returns 0. Call it before the first bytes. */
+void stream_check_visit(struct stream_check *c, struct snapshot_visitor *visitor);
+/* The offset of the page that is expected next, or that did not pass. */
+uint64_t stream_check_offset(const struct stream_check *c);
 /* Takes the next bytes of the file, in chunks of any size. */
 enum stream_check_state stream_check_feed(struct stream_check *c, struct bytes data);
 

@@ -38,7 +38,7 @@ static void prepare(void)
         put(backend, BACKEND_KEY, bytes_of(key, sizeof key), bytes_of(value, i % 60 == 0 ? sizeof value : 3 + i % 50));
     }
     put(backend, BACKEND_META, bytes_str("storageVersion"), bytes_str("3.7.0"));
-    sample_export(backend, false, 1 << 20, &snapshots[0]);
+    sample_export_outlined(backend, &snapshots[0]);
     backend_close(backend);
     if (access(SAMPLE, R_OK) == 0) {
         sample_unpack(SAMPLE, &snapshots[1]);
@@ -74,7 +74,8 @@ static void seal(uint8_t *snapshot)
     }
 }
 
-static int install(struct bytes snapshot)
+/* fed: convert it as it would arrive from a member. *result gets the new database as a snapshot. */
+static int install(struct bytes snapshot, bool fed, struct buffer *result)
 {
     struct snapshot_memory memory;
     struct backend *backend = backend_open_memory();
@@ -82,8 +83,13 @@ static int install(struct bytes snapshot)
     const struct snapshot_install_config config = {
         .snapshot = "image", .backend = "store", .source = &memory.source, .into = backend};
     struct snapshot_install *work = snapshot_install_new(&config);
-    int progress;
-    while ((progress = snapshot_install_step(work, 100)) == SNAPSHOT_MORE) {
+    int progress = fed ? snapshot_install_feed(work, snapshot) : SNAPSHOT_MORE;
+    progress = progress == 0 ? snapshot_install_end(work) : progress;
+    while (progress == SNAPSHOT_MORE) {
+        progress = snapshot_install_step(work, 100);
+    }
+    if (progress == SNAPSHOT_DONE) {
+        sample_export(backend, false, 1 << 16, result);
     }
     CHECK(progress == SNAPSHOT_DONE || snapshot_install_reason(work)[0] != '\0');
     snapshot_install_free(work);
@@ -134,7 +140,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     enum stream_check_state state = stream_check_feed(check, bytes_skip(buffer_bytes(&snapshot), first_chunk));
     CHECK(error == 0 || state != STREAM_CHECK_VALID, "what is refused passes the stream check");
     stream_check_free(check);
-    int installed = install(buffer_bytes(&snapshot));
+    struct buffer from_file = {0}, from_stream = {0};
+    int installed = install(buffer_bytes(&snapshot), false, &from_file);
+    int streamed = install(buffer_bytes(&snapshot), true, &from_stream);
+    CHECK(streamed == ERR_CORRUPT_DATA ||
+          (streamed == 0 && bytes_equal(buffer_bytes(&from_file), buffer_bytes(&from_stream))));
+    buffer_free(&from_file);
+    buffer_free(&from_stream);
     CHECK(installed == 0 || installed == ERR_CORRUPT_DATA);
     CHECK(error == 0 || installed != 0, "what is refused is installed");
     int restored = restore(buffer_bytes(&snapshot));

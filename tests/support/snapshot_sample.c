@@ -21,11 +21,14 @@ void sample_unpack(const char *path, struct buffer *out)
     gzclose(file);
 }
 
-void sample_export(struct backend *backend, bool checksum, size_t slice, struct buffer *out)
+static void export_tables(struct backend *backend, bool checksum, bool outline, size_t slice, struct buffer *out)
 {
     struct backend_read *view;
     CHECK(backend_view_open(backend, &view) == 0);
     struct snapshot_export *e = snapshot_export_new(view, checksum);
+    if (outline) {
+        snapshot_export_add_outline(e);
+    }
     int progress;
     while ((progress = snapshot_export_plan(e, 1 + slice / 64)) == SNAPSHOT_MORE) {
     }
@@ -44,6 +47,16 @@ void sample_export(struct backend *backend, bool checksum, size_t slice, struct 
     }
     snapshot_export_free(e);
     backend_view_close(view);
+}
+
+void sample_export(struct backend *backend, bool checksum, size_t slice, struct buffer *out)
+{
+    export_tables(backend, checksum, false, slice, out);
+}
+
+void sample_export_outlined(struct backend *backend, struct buffer *out)
+{
+    export_tables(backend, false, true, 1 << 20, out);
 }
 
 struct collector {

@@ -13,6 +13,7 @@
 #include "core/member/repair_log.h"
 #include "raft/wal/wal.h"
 #include "server/storage/generation.h"
+#include "snapshot/input.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,6 +30,7 @@ struct export
     struct wal_contents log;
     struct etcd_version version;
     uint64_t index;
+    const char *received; /* the path of a snapshot that the WAL records but the database lacks; or NULL */
 };
 
 static int fail(struct export *e, const char *path, char *reason)
@@ -122,8 +124,8 @@ static int check_fit(struct export *e)
     }
     const char *snapshot =
         arena_printf(&e->call->arena, "%s/%016" PRIx64 ".snap.db", e->snap_dir, e->log.snapshot.index);
-    bool has_snapshot = e->log.snapshot.index > e->index && access(snapshot, F_OK) == 0;
-    if ((e->log.first_index > e->index + 1 && !has_snapshot) || e->log.last_index < e->index) {
+    e->received = e->log.snapshot.index > e->index && access(snapshot, F_OK) == 0 ? snapshot : NULL;
+    if ((e->log.first_index > e->index + 1 && e->received == NULL) || e->log.last_index < e->index) {
         return cli_fail(CLI_ERROR,
                         "%s has entries up to %" PRIu64 ", but %s has %" PRIu64 " to %" PRIu64
                         ": the database and the WAL do not match",
@@ -134,7 +136,15 @@ static int check_fit(struct export *e)
 
 /* --- writing the output ------------------------------------------------------------------------------------------- */
 
-static int write_pages(struct export *e, struct snapshot_export *pages, int fd, const char *path)
+/* A kedge database to convert. */
+struct database {
+    const char *path;
+    struct backend *backend;
+    struct backend_read *read;
+};
+
+static int write_pages(struct export *e, const struct database *from, struct snapshot_export *pages, int fd,
+                       const char *path)
 {
     enum { PLAN_ROWS = 100000, CHUNK_BYTES = 1 << 18 };
     static uint8_t chunk[CHUNK_BYTES];
@@ -149,25 +159,47 @@ static int write_pages(struct export *e, struct snapshot_export *pages, int fd, 
         }
     } while (progress == SNAPSHOT_MORE);
     if (progress != SNAPSHOT_DONE) {
-        char *fault = backend_fault(e->backend);
-        return fail(e, e->db, fault != NULL ? fault : mem_strdup(error_text(progress)));
+        char *fault = backend_fault(from->backend);
+        return fail(e, from->path, fault != NULL ? fault : mem_strdup(error_text(progress)));
     }
     return CLI_OK;
 }
 
-static int write_db(struct export *e)
+static int write_db(struct export *e, const struct database *from, const char *name)
 {
-    const char *path = arena_printf(&e->call->arena, "%s/member/snap/db", e->files.part);
+    const char *path = arena_printf(&e->call->arena, "%s/member/snap/%s", e->files.part, name);
     int fd = export_files_create(&e->files, path);
     if (fd < 0) {
         return cli_fail(CLI_ERROR, "%s", e->files.reason);
     }
-    struct snapshot_export *pages = snapshot_export_new(e->read, false);
-    int status = write_pages(e, pages, fd, path);
+    struct snapshot_export *pages = snapshot_export_new(from->read, false);
+    int status = write_pages(e, from, pages, fd, path);
     snapshot_export_free(pages);
     if (!export_files_close(&e->files, fd, path) && status == CLI_OK) {
         status = cli_fail(CLI_ERROR, "%s", e->files.reason);
     }
+    return status;
+}
+
+static int write_received(struct export *e)
+{
+    const char *name = strrchr(e->received, '/') + 1;
+    if (!snapshot_input_file_is_lmdb(e->received)) {
+        return export_files_copy(&e->files, e->snap_dir, name, "member/snap")
+                   ? CLI_OK
+                   : cli_fail(CLI_ERROR, "%s", e->files.reason);
+    }
+    const struct backend_lmdb_config config = {.path = e->received, .read_only = true};
+    struct database from = {.path = e->received};
+    char *reason = NULL;
+    int error = backend_open_lmdb(&config, &from.backend, &reason);
+    error = error != 0 ? error : backend_read_begin(from.backend, &from.read);
+    int status = error == 0 ? write_db(e, &from, name)
+                            : fail(e, from.path, reason != NULL ? reason : mem_strdup(error_text(error)));
+    if (error == 0) {
+        backend_read_end(from.read);
+    }
+    backend_close(from.backend);
     return status;
 }
 
@@ -223,10 +255,10 @@ static int make(struct export *e)
     if (!export_files_begin(&e->files, &e->call->arena, e->call->args[1])) {
         return cli_fail(CLI_ERROR, "%s", e->files.reason);
     }
-    int status = write_db(e);
+    int status = write_db(e, &(struct database){e->db, e->backend, e->read}, "db");
+    status = status != CLI_OK || e->received == NULL ? status : write_received(e);
     if (status == CLI_OK && !(export_files_copy(&e->files, e->wal_dir, ".wal", "member/wal") &&
-                              export_files_copy(&e->files, e->snap_dir, ".snap", "member/snap") &&
-                              export_files_copy(&e->files, e->snap_dir, ".snap.db", "member/snap"))) {
+                              export_files_copy(&e->files, e->snap_dir, ".snap", "member/snap"))) {
         status = cli_fail(CLI_ERROR, "%s", e->files.reason);
     }
     status = status != CLI_OK ? status : copy_history(e);

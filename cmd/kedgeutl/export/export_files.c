@@ -172,7 +172,7 @@ static bool copy_file(struct export_files *files, const char *from_path, const c
 static bool ends_with(const char *name, const char *ending)
 {
     size_t len = strlen(name), end = strlen(ending);
-    return len > end && strcmp(name + len - end, ending) == 0;
+    return len >= end && strcmp(name + len - end, ending) == 0;
 }
 
 bool export_files_copy(struct export_files *files, const char *from, const char *ending, const char *to)

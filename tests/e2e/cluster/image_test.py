@@ -131,6 +131,8 @@ def test_a_folder_with_an_image_on_its_way_goes_through_etcds_format(cluster):
                    stdout=subprocess.DEVNULL, timeout=60)
     snap = os.path.join(late.data, "member", "snap")
     check(any(n.endswith(".snap.db") for n in os.listdir(snap)), f"no image: {os.listdir(snap)}")
+    with open(os.path.join(snap, next(n for n in os.listdir(snap) if n.endswith(".snap.db"))), "rb") as image:
+        check_equal("bbolt's magic number", image.read(20)[16:], struct.pack("<I", 0xED0CDAED))
     late.start()
     wait_same(cluster)
     check("recovering from a received snapshot" in late.output(1000), late.output())

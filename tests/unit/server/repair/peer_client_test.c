@@ -320,7 +320,8 @@ static int download(const char **reason)
     char *text = NULL;
     const struct kv_member member = {.id = FOLLOWER + 1};
     const struct survey_peer peer = {.member = &member, .url = world.peers[FOLLOWER].url};
-    const int error = peer_client_download(&world.config, &world.start, &peer, INDEX, &at, &text);
+    const struct generation_config generation = {.snap_dir = world.dir};
+    const int error = peer_client_download(&world.config, &generation, &world.start, &peer, INDEX, &at, &text);
     *reason = arena_printf(&world.start.arena, "%s", text != NULL ? text : "");
     free(text);
     assert_true(error != 0 || (at.index == INDEX && at.term == 7));
