@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -15,13 +16,24 @@
 #include <unistd.h>
 
 #define LONGEST_REST_NS ((uint64_t)1000000000)
+#define WAL_IDLE_NS ((uint64_t)250000000) /* the WAL is in use for this long after a sync */
 
 /* Direct writes need block-aligned addresses and offsets. Below FEW bytes, they are not worth the effort. */
 enum { BLOCK = 4096, WINDOW = 1 << 20, FEW = 16 * BLOCK };
 
+static atomic_uint_fast64_t wal_in_use_until_ns;
+
+void writeback_note_wal_sync(void)
+{
+    atomic_store(&wal_in_use_until_ns, clock_monotonic_ns() + WAL_IDLE_NS);
+}
+
+/* Leaves the disk to the WAL after a write that took this long. A sync may have waited behind all of that write. */
 static void rest(uint64_t ns)
 {
-    clock_rest_ns(ns < LONGEST_REST_NS ? ns : LONGEST_REST_NS);
+    if (clock_monotonic_ns() - ns < atomic_load(&wal_in_use_until_ns)) {
+        clock_rest_ns(ns < LONGEST_REST_NS ? ns : LONGEST_REST_NS);
+    }
 }
 
 static int writeback_wait(int fd, off_t from, off_t end)

@@ -8,7 +8,10 @@
 /* The number of bytes to write between two waits for the disk. */
 #define WRITEBACK_BYTES ((off_t)2 << 20)
 
-/* Waits until the bytes from `from` to `end` are written, then sleeps as long again to leave the disk to others.
+/* Call it for each WAL sync, from any thread. Writers pause only while the WAL is in use. */
+void writeback_note_wal_sync(void);
+
+/* Waits until the bytes from `from` to `end` are written. If the WAL is in use, then sleeps as long again.
  * Returns 0 or an errno; a later sync does not report that error again. The file is not durable before fsync. */
 int writeback_file(int fd, off_t from, off_t end);
 /* For urgent files: starts writing the bytes from `from` to `end`, and waits for the previous chunk, from `before` to

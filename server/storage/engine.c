@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/thread.h"
+#include "base/os/writeback.h"
 #include "core/member/backend_jobs.h"
 #include "core/member/checkpoint.h"
 #include "core/member/log_retention.h"
@@ -73,6 +74,7 @@ static void log_working(struct log_jobs *log, enum log_work work, bool begins)
 {
     struct engine *engine = of_log(log);
     if (work == LOG_SYNCING && begins) {
+        writeback_note_wal_sync();
         slow_sync_begin(&engine->slow_sync);
     } else if (work == LOG_SYNCING) {
         slow_sync_end(&engine->slow_sync);

@@ -1,7 +1,6 @@
 /* Verifies a backend file: runs lmdb_check with kedge's tables and record checksums. */
 #include "base/check.h"
 #include "base/error.h"
-#include "base/os/memory.h"
 #include "base/os/read_error.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include "kv/backend/lmdb/backend_lmdb_rows.h"
@@ -80,7 +79,7 @@ static int populate(uint8_t *map, size_t len, const struct backend_lmdb_config *
 /* A larger file is read page by page, because loading its end would evict its beginning. */
 static bool fits_memory(size_t len)
 {
-    return len < memory_limit() / 2;
+    return len < lmdb_cache_bytes();
 }
 
 static int check_contents(void *arg, struct lmdb_rows *rows)

@@ -84,6 +84,7 @@ static int env_try(struct lmdb *l, const struct backend_lmdb_config *config, uin
 
 int lmdb_env_open(struct lmdb *l, const struct backend_lmdb_config *config)
 {
+    l->cache_bytes = lmdb_cache_bytes();
     enum { MIN_HEADROOM = 1 << 20 };
     uint64_t file = file_bytes(l), headroom = wanted_headroom(config, file);
     int rc;

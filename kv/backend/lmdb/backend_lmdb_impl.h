@@ -56,7 +56,8 @@ struct lmdb {
     unsigned cut_short;  /* short writes since the last good commit, although space was free */
     unsigned page_bytes; /* of this file */
     size_t map_bytes;
-    const uint8_t *map; /* where LMDB mapped the file */
+    uint64_t cache_bytes; /* lmdb_cache_bytes at the open */
+    const uint8_t *map;   /* where LMDB mapped the file */
     /* Until the whole file is verified, table `key` is read with a checked cursor
      * (kv/backend/lmdb/lmdb_checked_cursor.h). `left` describes its tree, and left_bytes is the file's size at the
      * open. */
@@ -194,13 +195,18 @@ int lmdb_lazy_verify_check(struct backend *b, const struct backend_rows *rows); 
 
 /* --- backend_lmdb_readahead.c ----------------------------------------------------------------------------------------- */
 
-/* Enables readahead for lmdb_ahead_touch until lmdb_ahead_end, unless the file is small. passes_by: evict the pages
- * that this scan loads from the disk after it has read them. */
+/* A smaller file is taken to fit into the page cache. This reads the process's memory limit from files. */
+uint64_t lmdb_cache_bytes(void);
+bool lmdb_fits_cache(const struct lmdb *l);
+/* Enables readahead for lmdb_ahead_touch until lmdb_ahead_end, unless the file is small. passes_by: if the file does not
+ * fit into the page cache, evict the pages that this scan loads from the disk after it has read them. */
 void lmdb_ahead_begin(const struct lmdb *l, struct lmdb_ahead *ahead, bool passes_by);
 /* Call it when a scan starts at the first record, so that a second pass also evicts the pages that it loads. */
 void lmdb_ahead_rewind(const struct lmdb *l, struct lmdb_ahead *ahead);
 /* Call it with a page's file offset before reading the page. */
 void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *ahead, size_t offset);
+/* Likewise for a value, if it is in overflow pages. Its address and length need not be verified. */
+void lmdb_ahead_touch_value(const struct lmdb *l, struct lmdb_ahead *ahead, MDB_val value);
 void lmdb_ahead_end(struct lmdb_ahead *ahead);
 
 /* --- backend_lmdb_fetch.c ----------------------------------------------------------------------------------------- */

@@ -168,14 +168,14 @@ static void scan_ahead(struct scan *s, const void *row)
 }
 
 /* Is readahead worthwhile? Not for a small table, which the core thread may be reading. And not for a scan of lengths
- * in a table of mostly overflow pages, which that scan skips. */
+ * in a table of mostly overflow pages, which that scan skips, unless they stay cached for a snapshot's second pass. */
 static bool reads_most(struct backend_read *read, enum backend_table table, bool lengths)
 {
     enum { FEW_PAGES = 64 };
     MDB_stat stat = {0};
     return mdb_stat(((struct lmdb_read *)read)->txn, ((struct lmdb *)read->backend)->tables[table], &stat) == 0 &&
            stat.ms_leaf_pages + stat.ms_overflow_pages > FEW_PAGES &&
-           (!lengths || stat.ms_leaf_pages > stat.ms_overflow_pages);
+           (!lengths || stat.ms_leaf_pages > stat.ms_overflow_pages || lmdb_fits_cache((struct lmdb *)read->backend));
 }
 
 static int row_length(struct lmdb *l, MDB_val k, MDB_val v, struct bytes *value)
@@ -203,16 +203,6 @@ static int scan_row(struct scan *s, MDB_val k, MDB_val v, struct bytes *value)
     return 0;
 }
 
-/* Reads ahead for a value in overflow pages. Its address and length are not verified yet. */
-static void touch_value(struct scan *s, MDB_val v)
-{
-    const uint8_t *at = v.mv_data;
-    if (v.mv_size > s->l->page_bytes / 2 && at >= s->l->map && v.mv_size < s->l->map_bytes) {
-        lmdb_ahead_touch(s->l, s->ahead, (size_t)(at - s->l->map));
-        lmdb_ahead_touch(s->l, s->ahead, (size_t)(at - s->l->map) + v.mv_size);
-    }
-}
-
 static int scan_rows(struct scan *s, struct bytes from, bool (*visit)(void *, struct bytes, struct bytes), void *arg)
 {
     MDB_val k = lmdb_val(from), v;
@@ -221,7 +211,7 @@ static int scan_rows(struct scan *s, struct bytes from, bool (*visit)(void *, st
         struct bytes value = {0};
         scan_ahead(s, k.mv_data);
         if (!s->lengths) {
-            touch_value(s, v);
+            lmdb_ahead_touch_value(s->l, s->ahead, v);
         }
         int error = scan_row(s, k, v, &value);
         if (error != 0) {

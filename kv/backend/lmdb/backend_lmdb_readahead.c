@@ -2,9 +2,10 @@
  * disk on every page. A scan therefore asks the kernel for the file several windows ahead, and maps each window as a
  * whole.
  *
- * A one-time scan later evicts the pages that it brought in, so that a backup does not push the clients' working set
- * out of the page cache. A window that is needed again stays, so a pass reads the file at most twice even if records
- * are scattered. */
+ * If the file does not fit into the page cache, a one-time scan later evicts the pages that it brought in, so that a
+ * backup does not push out the clients' working set. A window that is needed again stays. The records of an aged file
+ * are scattered, so eviction makes a pass read most of it twice. */
+#include "base/os/memory.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <fcntl.h>
 #include <stdlib.h>
@@ -78,6 +79,16 @@ static void borrow(const struct lmdb *l, struct lmdb_ahead *a, size_t window)
 
 /* --- readahead ---------------------------------------------------------------------------------------------------- */
 
+uint64_t lmdb_cache_bytes(void)
+{
+    return memory_limit() / 2;
+}
+
+bool lmdb_fits_cache(const struct lmdb *l)
+{
+    return atomic_load(&l->size) < l->cache_bytes;
+}
+
 void lmdb_ahead_begin(const struct lmdb *l, struct lmdb_ahead *a, bool passes_by)
 {
     size_t size = atomic_load(&l->size);
@@ -85,7 +96,7 @@ void lmdb_ahead_begin(const struct lmdb *l, struct lmdb_ahead *a, bool passes_by
         a->count = size / WINDOW; /* without the last, partial window */
         a->windows = mem_zalloc(a->count);
     }
-    if (a->windows != NULL && a->loans == NULL && passes_by) {
+    if (a->windows != NULL && a->loans == NULL && passes_by && !lmdb_fits_cache(l)) {
         a->loans = mem_alloc(LOANS * sizeof a->loans[0]);
     }
 }
@@ -120,6 +131,17 @@ void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *a, size_t offset)
     }
     a->windows[window] |= MAPPED;
     madvise(place(l, window * WINDOW), WINDOW, MADV_POPULATE_READ);
+}
+
+void lmdb_ahead_touch_value(const struct lmdb *l, struct lmdb_ahead *a, MDB_val value)
+{
+    const size_t at = (uintptr_t)value.mv_data - (uintptr_t)l->map;
+    if (value.mv_size <= l->page_bytes / 2 || at >= l->map_bytes || value.mv_size >= l->map_bytes) {
+        return;
+    }
+    for (size_t window = at / WINDOW; window < a->count && window * WINDOW < at + value.mv_size; window++) {
+        lmdb_ahead_touch(l, a, window * WINDOW);
+    }
 }
 
 /* The last few ranges are not evicted, because this may run on the core thread. */

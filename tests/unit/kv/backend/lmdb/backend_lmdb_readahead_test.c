@@ -1,5 +1,6 @@
 /* What a view of a store that is not in memory fetches ahead, and what it leaves there. */
 #include "base/log.h"
+#include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include "tests/support/lmdb_fixture.h"
 #include "tests/support/test_file.h"
 #include <fcntl.h>
@@ -7,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -33,6 +35,12 @@ static struct backend *open_cold(struct lmdb_fixture *f, size_t value_bytes)
         skip();
     }
     assert_int_equal(backend_open_lmdb(&config, &b, NULL), 0);
+    return b;
+}
+
+static struct backend *short_of_memory(struct backend *b)
+{
+    ((struct lmdb *)b)->cache_bytes = MIB;
     return b;
 }
 
@@ -65,7 +73,7 @@ static bool visit_all(void *arg, struct bytes key, struct bytes value)
 static void test_a_view_leaves_in_memory_what_was_there_and_little_else(void **state)
 {
     struct lmdb_fixture *f = *state;
-    struct backend *b = open_cold(f, 4000);
+    struct backend *b = short_of_memory(open_cold(f, 4000));
     struct backend_read *view;
     unsigned seen = 0;
     uint8_t page[4096];
@@ -89,7 +97,7 @@ static void test_a_view_leaves_in_memory_what_was_there_and_little_else(void **s
 static void test_neither_pass_of_a_snapshot_fills_the_page_cache(void **state)
 {
     struct lmdb_fixture *f = *state;
-    struct backend *b = open_cold(f, 1000);
+    struct backend *b = short_of_memory(open_cold(f, 1000));
     struct backend_read *view;
     unsigned seen = 0;
     assert_int_equal(backend_view_open(b, &view), 0);
@@ -102,12 +110,49 @@ static void test_neither_pass_of_a_snapshot_fills_the_page_cache(void **state)
     backend_close(b);
 }
 
+static struct rusage usage(void)
+{
+    struct rusage now;
+    assert_int_equal(getrusage(RUSAGE_SELF, &now), 0);
+    return now;
+}
+
+static void test_a_snapshot_reads_a_file_that_fits_into_memory_once(void **state)
+{
+    struct backend *b = open_cold(*state, 1000);
+    struct backend_read *view;
+    unsigned seen = 0;
+    const long before = usage().ru_inblock;
+    assert_int_equal(backend_view_open(b, &view), 0);
+    assert_int_equal(backend_scan_lengths(view, BACKEND_KEY, (struct bytes){0}, visit_all, &seen), 0);
+    assert_int_equal(backend_scan(view, BACKEND_KEY, (struct bytes){0}, visit_all, &seen), 0);
+    assert_in_range((uint64_t)(usage().ru_inblock - before) * 512, 0, backend_stats(b).size_bytes * 5 / 4);
+    backend_view_close(view);
+    backend_close(b);
+}
+
+/* A major fault is a read of a single page. The file has about 5,000 pages. */
+static void test_a_copy_reads_ahead(void **state)
+{
+    struct lmdb_fixture *f = *state;
+    struct backend *b = open_cold(f, 1000);
+    char *copy = mem_printf("%s.copy", f->path);
+    const long before = usage().ru_majflt;
+    assert_int_equal(backend_lmdb_copy(b, copy, NULL), 0);
+    assert_in_range(usage().ru_majflt - before, 0, 500);
+    unlink(copy);
+    free(copy);
+    backend_close(b);
+}
+
 int main(void)
 {
     log_configure(LOG_FATAL, LOG_JSON);
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, lmdb_fixture_setup, lmdb_fixture_teardown)
         TEST(test_a_view_reads_ahead),
+        TEST(test_a_copy_reads_ahead),
+        TEST(test_a_snapshot_reads_a_file_that_fits_into_memory_once),
         TEST(test_a_view_leaves_in_memory_what_was_there_and_little_else),
         TEST(test_neither_pass_of_a_snapshot_fills_the_page_cache),
     };
