@@ -20,6 +20,7 @@ struct lease_table *lease_table_new(const struct lease_config *config)
     keymap_init(&t->by_key, config->hash_seed);
     list_init(&t->all);
     list_init(&t->queries);
+    list_init(&t->key_walks);
     list_init(&t->waiters);
     t->epoch = 1;
     return t;

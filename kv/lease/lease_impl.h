@@ -56,8 +56,9 @@ struct lease_table {
     struct lease_config config;
     struct keymap by_id, by_key;
     struct list all;
-    uint64_t granted;    /* the last lease's sequence number */
-    struct list queries; /* struct lease_query.node */
+    uint64_t granted;      /* the last lease's sequence number */
+    struct list queries;   /* struct lease_query.node */
+    struct list key_walks; /* struct lease_key_walk.node */
     size_t keys;
     struct heap expiries, checkpoints;
     struct list waiters; /* struct lease_waiter.all */
@@ -92,5 +93,18 @@ static inline int64_t lease_run_s(const struct lease *l)
 {
     return l->remaining_ttl_s > 0 ? l->remaining_ttl_s : l->ttl_s;
 }
+
+/* Visits a lease's keys from the last slot down, while keys come and go. It returns every key that stays, and none
+ * twice. */
+struct lease_key_walk {
+    struct list node;
+    int64_t id;
+    size_t left;   /* the slots below this are still to be visited */
+    bool *skipped; /* for each of them: a key that is new or already visited has moved there. NULL = none has */
+};
+void lease_key_walk_begin(struct lease_table *t, struct lease_key_walk *walk, int64_t id);
+/* NULL for a skipped slot. A slot must be left, and the lease's revocation must not have started. */
+const struct lease_key *lease_key_walk_next(struct lease_key_walk *walk, const struct lease *l);
+void lease_key_walk_end(struct lease_key_walk *walk); /* safe to repeat */
 
 #endif

@@ -17,12 +17,54 @@ static struct lease_key *find_key(const struct lease_table *t, struct bytes key)
     return node == NULL ? NULL : container_of(node, struct lease_key, by_key);
 }
 
+void lease_key_walk_begin(struct lease_table *t, struct lease_key_walk *walk, int64_t id)
+{
+    const struct lease *l = lease_find(t, id);
+    *walk = (struct lease_key_walk){.id = id, .left = l == NULL ? 0 : l->key_count};
+    list_push_back(&t->key_walks, &walk->node);
+}
+
+const struct lease_key *lease_key_walk_next(struct lease_key_walk *walk, const struct lease *l)
+{
+    enum { AHEAD = 8 };
+    size_t slot = --walk->left;
+    if (slot >= AHEAD) {
+        __builtin_prefetch(l->keys[slot - AHEAD]->key);
+    }
+    return walk->skipped != NULL && walk->skipped[slot] ? NULL : l->keys[slot];
+}
+
+void lease_key_walk_end(struct lease_key_walk *walk)
+{
+    list_remove(&walk->node);
+    free(walk->skipped);
+    walk->skipped = NULL;
+}
+
+/* Tells the lease's walks that its key at `last` replaces the one at `slot`. */
+static void update_walks(struct lease_table *t, int64_t id, size_t slot, size_t last)
+{
+    list_each(node, &t->key_walks)
+    {
+        struct lease_key_walk *walk = container_of(node, struct lease_key_walk, node);
+        if (walk->id != id || slot >= walk->left) {
+            continue;
+        }
+        if (walk->skipped == NULL) {
+            walk->skipped = mem_zalloc(walk->left * sizeof walk->skipped[0]);
+        }
+        walk->skipped[slot] = last >= walk->left || walk->skipped[last];
+        walk->left = walk->left < last ? walk->left : last;
+    }
+}
+
 /* Removes the key from its lease's array. The last key takes its slot. */
-static void unbind(struct lease_key *k)
+static void unbind(struct lease_table *t, struct lease_key *k)
 {
     struct lease *l = k->lease;
     CHECK(l->revocation == NULL, "a key of lease %lld was moved while it is revoked", (long long)l->id);
     size_t last = --l->key_count;
+    update_walks(t, l->id, k->slot, last);
     if (k->slot != last) {
         l->keys[k->slot] = l->keys[last];
         l->keys[k->slot]->slot = k->slot;
@@ -57,7 +99,7 @@ int lease_attach(struct lease_table *t, int64_t id, struct bytes key)
     struct lease_key *k = find_key(t, key);
     if (k != NULL) {
         if (k->lease != l) {
-            unbind(k);
+            unbind(t, k);
             bind(l, k);
         }
         return 0;
@@ -78,7 +120,7 @@ int64_t lease_detach(struct lease_table *t, struct bytes key)
         return 0;
     }
     int64_t id = k->lease->id;
-    unbind(k);
+    unbind(t, k);
     lease_key_free(t, k);
     return id;
 }
@@ -90,7 +132,7 @@ static bool unbind_some(struct lease_table *t, struct lease *l, size_t *left, bo
     for (; *left > 0 && *budget > 0; --*left, --*budget) {
         struct lease_key *k = l->keys[*left - 1];
         if (has(arg, bytes_of(k->key, k->len))) {
-            unbind(k);
+            unbind(t, k);
             lease_key_free(t, k);
         }
     }

@@ -1,6 +1,5 @@
 /* Runs long lease queries in steps, while the table changes between steps. Leases are in a list, and the table
- * advances a cursor whose lease is removed (lease_query_passes). Keys are in an array in which the last key replaces
- * a removed one. Walking it backwards misses no key but may see some twice; duplicates are dropped after sorting. */
+ * advances a cursor whose lease is removed (lease_query_passes). Keys come from a struct lease_key_walk. */
 #include "kv/lease/lease_query.h"
 
 #include "base/budget.h"
@@ -9,22 +8,20 @@
 #include "kv/lease/lease_impl.h"
 #include <stdlib.h>
 
-enum stage { STAGE_COPY, STAGE_SORT, STAGE_UNIQUE, STAGE_DONE };
+enum stage { STAGE_COPY, STAGE_SORT, STAGE_DONE };
 
 #define FREE_BLOCKS 32
 
 struct lease_query {
     struct list node;          /* in the table's queries */
     struct lease_table *table; /* NULL once the table is freed */
-    bool keys;                 /* it lists the keys of lease `id`; otherwise all leases */
-    int64_t id;
+    bool keys;                 /* it lists the keys of one lease; otherwise all leases */
     enum stage stage;
-    struct list *cursor; /* listing leases: the next one */
-    uint64_t last;       /* listing leases: those with a higher sequence number are skipped */
-    size_t at;           /* listing keys: the slots below this are still to be copied */
-    void *items;         /* struct lease_entry or struct bytes */
+    struct list *cursor;        /* listing leases: the next one */
+    uint64_t last;              /* leases with a higher sequence number are skipped */
+    struct lease_key_walk walk; /* listing keys */
+    void *items;                /* struct lease_entry or struct bytes */
     size_t count, capacity;
-    size_t read; /* read position while duplicates are dropped */
     struct sort sort;
     struct arena arena; /* the keys' bytes */
 };
@@ -38,6 +35,8 @@ static struct lease_query *query_new(struct lease_table *t)
 {
     struct lease_query *q = mem_zalloc(sizeof *q);
     q->table = t;
+    q->last = t->granted;
+    list_init(&q->walk.node);
     list_push_back(&t->queries, &q->node);
     return q;
 }
@@ -46,17 +45,14 @@ struct lease_query *lease_query_leases(struct lease_table *t)
 {
     struct lease_query *q = query_new(t);
     q->cursor = t->all.next;
-    q->last = t->granted;
     return q;
 }
 
 struct lease_query *lease_query_keys(struct lease_table *t, int64_t id)
 {
     struct lease_query *q = query_new(t);
-    struct lease *l = lease_find(t, id);
     q->keys = true;
-    q->id = id;
-    q->at = l == NULL ? 0 : l->key_count;
+    lease_key_walk_begin(t, &q->walk, id);
     return q;
 }
 
@@ -82,7 +78,9 @@ void lease_query_lose(struct lease_table *t)
 {
     struct list *node;
     while ((node = list_pop_front(&t->queries)) != NULL) {
-        container_of(node, struct lease_query, node)->table = NULL;
+        struct lease_query *q = container_of(node, struct lease_query, node);
+        lease_key_walk_end(&q->walk);
+        q->table = NULL;
     }
 }
 
@@ -113,18 +111,20 @@ static bool copy_leases(struct lease_query *q, size_t *budget)
 
 static bool copy_keys(struct lease_query *q, size_t *budget)
 {
-    const struct lease *l = lease_find(q->table, q->id);
-    if (l == NULL || l->revocation != NULL) {
+    const struct lease *l = lease_find(q->table, q->walk.id);
+    if (l == NULL || l->granted > q->last || l->revocation != NULL) {
         q->count = 0;
         return true;
     }
-    q->at = q->at < l->key_count ? q->at : l->key_count;
-    while (q->at > 0 && *budget > 0) {
-        const struct lease_key *k = l->keys[--q->at];
-        *(struct bytes *)item_new(q) = arena_copy(&q->arena, bytes_of(k->key, k->len));
-        budget_spend(budget, 1 + k->len / 256);
+    while (q->walk.left > 0 && *budget > 0) {
+        const struct lease_key *k = lease_key_walk_next(&q->walk, l);
+        --*budget;
+        if (k != NULL) {
+            *(struct bytes *)item_new(q) = arena_copy(&q->arena, bytes_of(k->key, k->len));
+            budget_spend(budget, k->len / 256);
+        }
     }
-    return q->at == 0;
+    return q->walk.left == 0;
 }
 
 static int compare_entries(const void *a, const void *b)
@@ -141,41 +141,26 @@ static int compare_keys(const void *a, const void *b)
     return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
-static bool drop_doubles(struct lease_query *q, size_t *budget)
+static void end_copy(struct lease_query *q)
 {
-    struct bytes *keys = q->items;
-    for (; q->keys && q->read<q->sort.count && * budget> 0; q->read++, --*budget) {
-        if (q->count == 0 || !bytes_equal(keys[q->count - 1], keys[q->read])) {
-            keys[q->count++] = keys[q->read];
-        }
+    lease_key_walk_end(&q->walk);
+    if (q->keys && q->count > LEASE_SORTED_KEYS) {
+        q->stage = STAGE_DONE;
+        return;
     }
-    return !q->keys || q->read == q->sort.count;
-}
-
-static void begin_sort(struct lease_query *q)
-{
     sort_begin(&q->sort, q->items, q->count, item_size(q), q->keys ? compare_keys : compare_entries);
     q->items = NULL;
     q->stage = STAGE_SORT;
-}
-
-static void begin_unique(struct lease_query *q)
-{
-    q->items = sort_end(&q->sort);
-    q->count = q->keys ? 0 : q->count;
-    q->stage = STAGE_UNIQUE;
 }
 
 bool lease_query_step(struct lease_query *q, size_t budget)
 {
     CHECK(q->table != NULL, "query on a lease table that was freed");
     if (q->stage == STAGE_COPY && (q->keys ? copy_keys(q, &budget) : copy_leases(q, &budget))) {
-        begin_sort(q);
+        end_copy(q);
     }
     if (q->stage == STAGE_SORT && sort_step(&q->sort, &budget)) {
-        begin_unique(q);
-    }
-    if (q->stage == STAGE_UNIQUE && drop_doubles(q, &budget)) {
+        q->items = sort_end(&q->sort);
         q->stage = STAGE_DONE;
     }
     return q->stage == STAGE_DONE;
@@ -209,6 +194,7 @@ bool lease_query_free_some(struct lease_query *q)
     }
     if (q->table != NULL) {
         list_remove(&q->node);
+        lease_key_walk_end(&q->walk);
     }
     if (q->stage == STAGE_SORT) {
         q->items = sort_end(&q->sort);

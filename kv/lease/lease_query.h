@@ -15,7 +15,9 @@ struct lease_entry {
 
 /* All leases, sorted by expiry time and then by id. Only the primary has expiry times. */
 struct lease_query *lease_query_leases(struct lease_table *table);
-/* The lease's keys in byte order. A lease that does not exist or is being revoked has none. */
+/* The lease's keys. A lease that does not exist or is being revoked has none. A list that is short enough for people to
+ * read is in byte order. A longer one has no order, as in etcd, because sorting would be most of its cost. */
+#define LEASE_SORTED_KEYS 100
 struct lease_query *lease_query_keys(struct lease_table *table, int64_t id);
 void lease_query_free(struct lease_query *query);
 

@@ -474,6 +474,42 @@ static void test_questions_in_slices_give_each_thing_that_stays_exactly_once(voi
     }
 }
 
+static void test_a_large_lease_is_listed_in_one_pass_while_its_keys_move(void **state)
+{
+    (void)state;
+    enum { KEYS = 5000, BUDGET = 5 };
+    struct lease_table *t = table(0);
+    struct random random;
+    bool seen[KEYS] = {0};
+    uint8_t name[4];
+    random_seed(&random, 1);
+    lease_grant(t, 1, 10, 0, NULL);
+    lease_grant(t, 2, 10, 0, NULL);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        put_be32(name, i);
+        lease_attach(t, 1, bytes_of(name, sizeof name));
+    }
+    struct lease_query *query = lease_query_keys(t, 1);
+    size_t steps = 0, count;
+    for (; !lease_query_step(query, BUDGET); steps++) {
+        for (int i = 0; i < 4 * BUDGET; i++) { /* the even keys stay */
+            put_be32(name, (uint32_t)random_below(&random, KEYS) | 1);
+            lease_attach(t, 1 + (int64_t)random_below(&random, 2), bytes_of(name, sizeof name));
+        }
+    }
+    assert_in_range(steps, 1, KEYS / BUDGET);
+    const struct bytes *keys = lease_query_found_keys(query, &count);
+    for (size_t i = 0; i < count; i++) {
+        assert_false(seen[get_be32(keys[i].data)]);
+        seen[get_be32(keys[i].data)] = true;
+    }
+    for (size_t i = 0; i < KEYS; i += 2) {
+        assert_true(seen[i]);
+    }
+    lease_query_free(query);
+    lease_table_free(t);
+}
+
 static void test_random_histories_match_a_model(void **state)
 {
     (void)state;
@@ -529,6 +565,7 @@ int main(void)
         cmocka_unit_test(test_no_checkpoint_is_handed_out_while_a_renewal_waits_for_one_to_be_cleared),
         cmocka_unit_test(test_rows_are_etcds_and_load_again),
         cmocka_unit_test(test_questions_in_slices_give_each_thing_that_stays_exactly_once),
+        cmocka_unit_test(test_a_large_lease_is_listed_in_one_pass_while_its_keys_move),
         cmocka_unit_test(test_random_histories_match_a_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
