@@ -170,6 +170,9 @@ void kv_write_put(struct kv *kv, struct index_key *key, struct bytes key_bytes, 
     const struct row *row = batch_add_row(kv, revision, false, &fields);
     change.len = row->len;
     bool existed = key != NULL && index_change_live(&key->newest);
+    if (key != NULL && !key->lease_changed && (key->leased || lease != 0)) {
+        key->lease_changed = lease == 0 || lease != lease_of(kv->leases, key_bytes);
+    }
     key = add_row(kv, key, row, &change);
     key->leased = lease != 0;
     move_lease(kv, existed, row_key(row), lease);

@@ -55,6 +55,7 @@ struct kv {
 
     int64_t revision;         /* current: of the last finished write transaction */
     int64_t compact_revision; /* -1 = never compacted */
+    int64_t loaded_revision;  /* when the index was loaded; it knows nothing of earlier leases */
     uint64_t applied_index, applied_term;
     uint64_t stored_index, stored_term;
     struct index_digest stored_digest; /* of the committed records, less those of finished compactions */
@@ -66,7 +67,7 @@ struct kv {
     struct pending pending;
     struct batches batches;
     struct list pins;  /* of struct kv_pin, ascending revision */
-    size_t kept_bytes; /* memory that open ranges use for copies of partly sent records */
+    size_t kept_bytes; /* memory that open ranges use for copies of partly sent records and of values to sort */
     struct cold_history history;
     struct compactions compactions;
     struct bulk_delete bulk_delete;

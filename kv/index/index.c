@@ -183,7 +183,7 @@ struct index_key *index_key_new(struct index *index, struct bytes bytes, const s
     key->history = NULL;
     key->newest = *change;
     key->len = (uint32_t)bytes.len;
-    key->leased = false;
+    key->leased = key->lease_changed = false;
     memcpy(key->data, bytes.data, bytes.len);
     if (!index_change_live(change)) {
         history_begin(index, key);
@@ -322,17 +322,12 @@ const struct index_change *index_at_sub(const struct index *index, const struct 
     return index_change_live(change) ? change : NULL;
 }
 
-static bool end_is_open(struct bytes end)
-{
-    return end.len == 1 && end.data[0] == 0;
-}
-
 bool index_range_has(const struct index_range *range, struct bytes key)
 {
     if (range->end.len == 0) {
         return bytes_equal(range->key, key);
     }
-    return bytes_compare(range->key, key) <= 0 && (end_is_open(range->end) || bytes_compare(key, range->end) < 0);
+    return bytes_compare(range->key, key) <= 0 && (index_end_is_open(range->end) || bytes_compare(key, range->end) < 0);
 }
 
 /* --- counting ----------------------------------------------------------------------------------------------------- */
@@ -350,9 +345,9 @@ static struct index_sum deleted_before(const struct index *index, const struct b
         return (struct index_sum){0};
     }
     struct index_sum end;
-    if (key != NULL && (end_is_open(range->end) || bytes_compare(*key, range->end) < 0)) {
+    if (key != NULL && (index_end_is_open(range->end) || bytes_compare(*key, range->end) < 0)) {
         end = tree_sum_before(&index->tree, *key);
-    } else if (end_is_open(range->end)) {
+    } else if (index_end_is_open(range->end)) {
         end = tree_sum_all(&index->tree);
     } else {
         end = tree_sum_before(&index->tree, range->end);
@@ -381,7 +376,7 @@ static void range_sums(const struct index *index, const struct index_range *rang
                        struct index_sum *end)
 {
     *start = live_before(index, range->key);
-    if (end_is_open(range->end)) {
+    if (index_end_is_open(range->end)) {
         *end = sum_less(tree_sum_all(&index->tree), deleted_before(index, NULL));
     } else if (bytes_compare(range->key, range->end) >= 0) {
         *end = *start;
@@ -458,73 +453,4 @@ enum index_counted index_count_at(const struct index *index, const struct index_
         }
     }
     return INDEX_COUNT_DONE;
-}
-
-void index_walk_range(struct index_walk *walk, const struct index *index, const struct index_range *range)
-{
-    *walk = (struct index_walk){.index = index, .start = range->key, .end = range->end};
-    walk->unbounded = end_is_open(range->end);
-}
-
-/* Seeks to the key after the last one returned, or to the range's start. */
-static void walk_seek(struct index_walk *walk)
-{
-    struct bytes from = walk->paused ? buffer_bytes(&walk->place) : walk->start;
-    if (walk->last != NULL) {
-        from = index_key_bytes(walk->last);
-    }
-    struct tree_place place = tree_seek(&walk->index->tree, from, walk->last != NULL || walk->paused);
-    walk->leaf = place.leaf;
-    walk->slot = place.slot;
-    walk->shape = walk->index->tree.shape;
-}
-
-static bool walk_inside(const struct index_walk *walk, struct bytes key)
-{
-    if (walk->end.len == 0) {
-        return bytes_equal(key, walk->start);
-    }
-    return walk->unbounded || bytes_compare(key, walk->end) < 0;
-}
-
-struct index_key *index_walk_next(struct index_walk *walk)
-{
-    if (walk->last == NULL || walk->shape != walk->index->tree.shape) {
-        walk_seek(walk);
-    }
-    struct tree_leaf *leaf = walk->leaf;
-    if (leaf != NULL && walk->slot == leaf->node.count) {
-        walk->leaf = leaf = leaf->next;
-        walk->slot = 0;
-    }
-    if (leaf == NULL || !walk_inside(walk, index_key_bytes(leaf->keys[walk->slot]))) {
-        return NULL;
-    }
-    struct index_key *key = leaf->keys[walk->slot++];
-    walk->last = key;
-    return key;
-}
-
-void index_walk_pause(struct index_walk *walk)
-{
-    if (walk->last != NULL) {
-        walk->place.len = 0;
-        buffer_append(&walk->place, walk->last->data, walk->last->len);
-        walk->last = NULL;
-        walk->paused = true;
-    }
-}
-
-void index_walk_fork(struct index_walk *to, const struct index_walk *from)
-{
-    *to = *from;
-    to->place = (struct buffer){0};
-    buffer_append(&to->place, from->place.data, from->place.len);
-}
-
-void index_walk_end(struct index_walk *walk)
-{
-    buffer_free(&walk->place);
-    walk->last = NULL;
-    walk->paused = false;
 }

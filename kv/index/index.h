@@ -40,7 +40,8 @@ struct index_key {
     struct index_history *history; /* older changes; NULL = a live key without any, which compaction skips */
     struct index_change newest;
     uint32_t len;
-    bool leased; /* set by the code that attaches leases; false saves a lookup in the lease table */
+    bool leased;        /* set by the code that attaches leases; false saves a lookup in the lease table */
+    bool lease_changed; /* a put has changed the lease since the index was loaded */
     uint8_t data[];
 };
 
@@ -141,7 +142,9 @@ struct index_walk {
     const struct index *index;
     const struct index_key *last; /* NULL at first, and when paused */
     struct bytes start, end;
+    int64_t read_at; /* optional, for prefetching: the older revision at which the caller looks the keys up */
     bool unbounded;
+    bool reversed;
     bool paused;
     struct buffer place; /* while paused, a copy of the last key */
     /* position cache, valid while the tree's shape is unchanged */
@@ -151,6 +154,7 @@ struct index_walk {
 };
 /* The range's bytes are not copied, and must outlive the walk. */
 void index_walk_range(struct index_walk *walk, const struct index *index, const struct index_range *range);
+void index_walk_reverse(struct index_walk *walk);           /* makes a new walk go from the last key to the first */
 struct index_key *index_walk_next(struct index_walk *walk); /* NULL at the end */
 void index_walk_pause(struct index_walk *walk);
 void index_walk_fork(struct index_walk *to, const struct index_walk *from); /* copies a walk at its position */

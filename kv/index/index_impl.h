@@ -41,6 +41,12 @@ struct index {
     struct transition ring[INDEX_RING];
 };
 
+/* Does this range end stand for every key from the start on? */
+static inline bool index_end_is_open(struct bytes end)
+{
+    return end.len == 1 && end.data[0] == 0;
+}
+
 /* Mixes one number into a hash. For a given state, different numbers always give different results. */
 static inline uint64_t index_hash_word(uint64_t state, uint64_t number)
 {

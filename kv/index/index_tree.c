@@ -123,6 +123,15 @@ struct tree_place tree_seek(const struct tree *tree, struct bytes key, bool afte
     return (struct tree_place){.leaf = leaf, .slot = slot};
 }
 
+struct tree_place tree_end(const struct tree *tree)
+{
+    struct tree_node *node = tree->root;
+    while (node != NULL && node->inner) {
+        node = tree_as_inner(node)->children[node->count - 1];
+    }
+    return (struct tree_place){.leaf = tree_as_leaf(node), .slot = node == NULL ? 0 : node->count};
+}
+
 struct index_key *tree_find(const struct tree *tree, struct bytes key)
 {
     struct tree_leaf *leaf = leaf_for(tree, key);

@@ -48,6 +48,7 @@ struct tree_place {
     unsigned slot;
 };
 struct tree_place tree_seek(const struct tree *tree, struct bytes key, bool after);
+struct tree_place tree_end(const struct tree *tree); /* just past the last leaf's keys; leaf NULL = an empty tree */
 
 /* Sums over the live keys: those below `key`, all of them, and the first `keys`. */
 struct index_sum tree_sum_before(const struct tree *tree, struct bytes key);

@@ -2,15 +2,18 @@
  *  - In key order with values: nothing is collected. Counts come from the tree or from a walk. The keys are walked
  *    again when the bytes are read, and the pinned revision makes both walks agree.
  *  - In key order with keys only: the same, but the records are built from the index and the leases.
- *  - Sorted or filtered: the keys are collected and sorted first. */
+ *  - Sorted or filtered: the keys are collected first. With a limit, they are sorted in batches, and only the best
+ *    stay. An order by key needs no sort, because the index is walked in that direction. */
 #include "kv/mvcc/op.h"
 #include "kv/mvcc/range_impl.h"
 
 #include <stdlib.h>
 
-#define KVS_TAG 0x12      /* RangeResponse.kvs and PutResponse.prev_kv */
-#define PREV_KVS_TAG 0x1a /* DeleteRangeResponse.prev_kvs */
-#define LEASE_BATCH 256   /* keys whose records can be prefetched together, for their leases */
+#define KVS_TAG 0x12         /* RangeResponse.kvs and PutResponse.prev_kv */
+#define PREV_KVS_TAG 0x1a    /* DeleteRangeResponse.prev_kvs */
+#define LEASE_BATCH 256      /* keys whose records can be prefetched together, for their leases */
+#define SORT_BATCH 1000      /* the fewest keys to collect before those beyond the limit are dropped */
+#define SORT_BATCH_LIMITS 16 /* the same as a multiple of the limit, because the keys that stay are sorted again */
 
 /* --- start -------------------------------------------------------------------------------------------------------- */
 
@@ -20,20 +23,44 @@ bool range_has_filter(const Etcdserverpb__RangeRequest *r)
            r->max_create_revision != 0;
 }
 
-static bool is_sorted(const Etcdserverpb__RangeRequest *r)
+static bool by_key(const Etcdserverpb__RangeRequest *r)
 {
-    return r->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY ||
-           r->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    return r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY;
 }
 
-static bool by_value(const Etcdserverpb__RangeRequest *r)
+static bool is_descending(const Etcdserverpb__RangeRequest *r)
 {
-    return r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    return r->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
 }
 
 static uint64_t request_limit(const Etcdserverpb__RangeRequest *r)
 {
     return r->limit > 0 ? (uint64_t)r->limit : UINT64_MAX;
+}
+
+static void start_walk(const struct kv *kv, struct kv_range_work *work)
+{
+    index_walk_range(&work->walk, kv->index, &work->range);
+    work->walk.read_at = work->request->revision;
+}
+
+static void plan_collection(struct kv *kv, struct kv_range_work *work)
+{
+    const Etcdserverpb__RangeRequest *r = work->request;
+    /* As in etcd, with a sort order or a filter the limit is applied last. With only a sort target, the first
+     * limit + 1 keys are fetched and sorted. */
+    bool limit_last = r->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE || range_has_filter(r);
+    if (work->limit != UINT64_MAX) {
+        work->limit = limit_last && !by_key(r) ? UINT64_MAX : work->limit + 1;
+    }
+    if (by_key(r) && is_descending(r)) {
+        index_walk_reverse(&work->walk);
+    }
+    work->sort.by_value = r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    work->sort.descending = is_descending(r);
+    work->sort.limit = request_limit(r);
+    work->sort.kept_bytes = &kv->kept_bytes;
+    random_seed(&work->sort.random, kv->counts.ranges);
 }
 
 static void open_range(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t current,
@@ -45,15 +72,12 @@ static void open_range(struct kv *kv, const Etcdserverpb__RangeRequest *request,
     work->current = current;
     work->tag = KVS_TAG;
     work->chunk_left = UINT64_MAX;
-    work->collected = !request->count_only && (is_sorted(request) || range_has_filter(request));
-    /* As in etcd, with a sort order or a filter all keys are fetched and the limit is applied last. With only a sort
-     * target, the first limit + 1 keys are fetched and sorted. */
-    bool fetch_all = request->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE || range_has_filter(request);
+    work->collected = !request->count_only && (!by_key(request) || is_descending(request) || range_has_filter(request));
     work->limit = request_limit(request);
-    if (work->collected && work->limit != UINT64_MAX) {
-        work->limit = fetch_all ? UINT64_MAX : work->limit + 1;
+    start_walk(kv, work);
+    if (work->collected) {
+        plan_collection(kv, work);
     }
-    index_walk_range(&work->walk, kv->index, &work->range);
     *range = (struct kv_range){
         .header_revision = current,
         .revision = request->revision > 0 ? request->revision : current,
@@ -183,7 +207,7 @@ static void ready(struct kv_range *range)
     work->at = 0;
     work->read_left = range->kvs;
     index_walk_end(&work->walk);
-    index_walk_range(&work->walk, range->kv->index, &work->range);
+    start_walk(range->kv, work);
     work->chunk_walk = work->walk;
     work->stage = STAGE_READY;
 }
@@ -278,30 +302,16 @@ static bool walk_and_measure(struct kv_range *range, size_t *budget)
     return false;
 }
 
-static uint64_t value_order(struct bytes value)
-{
-    uint8_t head[8] = {0};
-    if (value.len > 0) {
-        memcpy(head, value.data, value.len < 8 ? value.len : 8);
-    }
-    return get_be64(head);
-}
-
-static uint64_t number_order(int64_t v)
-{
-    return (uint64_t)v ^ 1ULL << 63;
-}
-
-/* The item's sort key, unless that depends on its value. */
-static uint64_t item_order(const Etcdserverpb__RangeRequest *r, const struct range_item *item)
+/* The number to sort the item by, if the sort target is one. */
+static int64_t sort_number(const Etcdserverpb__RangeRequest *r, const struct range_item *item)
 {
     switch (r->sort_target) {
     case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VERSION:
-        return number_order(item->version);
+        return item->version;
     case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE:
-        return number_order(item->created);
+        return item->created;
     case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__MOD:
-        return number_order(item->revision.main);
+        return item->revision.main;
     default:
         return 0;
     }
@@ -315,32 +325,20 @@ static int read_fields(struct kv_range *range, const struct range_item *item, st
     return result == 0 && row_decode(row, fields) != 0 ? ERR_CORRUPT_DATA : result;
 }
 
-/* Sets the sort keys of the collected items from their values. */
-static int order_by_value(struct kv_range *range, size_t *budget)
+static bool batch_is_full(const struct kv_range_work *work)
 {
-    struct kv_range_work *work = range->work;
-    for (; work->at < work->items.count; work->at++) {
-        struct range_item *item = &work->items.items[work->at];
-        struct row_fields fields;
-        int result = *budget == 0 ? KV_MORE : read_fields(range, item, &fields);
-        if (result != 0) {
-            return result;
-        }
-        kv_spend_row(budget, item->len);
-        item->order = value_order(fields.value);
-    }
-    work->at = 0;
-    return KV_DONE;
+    return work->items.count >= SORT_BATCH && work->items.count / SORT_BATCH_LIMITS >= work->sort.limit;
 }
 
-/* KV_DONE once all keys are collected. */
+/* KV_DONE once all keys are collected, or a batch of them. */
 static int collect(struct kv_range *range, size_t *budget)
 {
     struct kv_range_work *work = range->work;
     const struct index_key *key;
     while (*budget > 0) {
-        bool enough = work->items.count >= work->limit;
+        bool enough = work->matched >= work->limit;
         if ((enough && work->counted) || (key = index_walk_next(&work->walk)) == NULL) {
+            work->walked = true;
             return KV_DONE;
         }
         struct range_item item;
@@ -352,67 +350,32 @@ static int collect(struct kv_range *range, size_t *budget)
         if (enough || filtered_out(work->request, &item)) {
             continue;
         }
-        item.order = item_order(work->request, &item);
+        item.position = (uint32_t)work->matched++;
+        range_sort_rank_number(&work->sort, &item, sort_number(work->request, &item));
         range_items_add(&work->items, &item);
-    }
-    return KV_MORE;
-}
-
-/* Compares two values in full, after their first 8 bytes were equal. */
-static int compare_values(struct kv_range *range, const struct range_item *a, const struct range_item *b)
-{
-    struct kv_range_work *work = range->work;
-    struct row_fields fields_a = {0}, fields_b = {0};
-    work->looked = (size_t)a->len + b->len;
-    int result = read_fields(range, a, &fields_a);
-    result = result != 0 ? result : read_fields(range, b, &fields_b);
-    if (result != 0) {
-        work->sort.undecided = result == KV_COLD;
-        work->corrupt |= result != KV_COLD;
-        return 0;
-    }
-    return bytes_compare(fields_a.value, fields_b.value);
-}
-
-static int compare_items(void *arg, const struct range_item *a, const struct range_item *b)
-{
-    struct kv_range *range = arg;
-    const Etcdserverpb__RangeRequest *r = range->work->request;
-    int c;
-    if (r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY) {
-        c = bytes_compare(index_key_bytes(a->key), index_key_bytes(b->key));
-    } else if (a->order != b->order) {
-        c = a->order < b->order ? -1 : 1;
-    } else {
-        c = by_value(r) ? compare_values(range, a, b) : 0;
-    }
-    return r->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND ? -c : c;
-}
-
-/* KV_DONE, KV_MORE or KV_COLD. */
-static int sort_some(struct kv_range *range, size_t *budget)
-{
-    struct kv_range_work *work = range->work;
-    if (!by_value(work->request)) {
-        return range_sort_step(&work->sort, budget) ? KV_DONE : KV_MORE;
-    }
-    while (*budget > 0) {
-        size_t move = 1;
-        work->looked = 0;
-        work->sort.undecided = false;
-        if (range_sort_step(&work->sort, &move)) {
+        if (batch_is_full(work)) {
             return KV_DONE;
         }
-        if (work->sort.undecided) {
-            return KV_COLD;
-        }
-        if (work->looked == 0) {
-            --*budget;
-        } else {
-            kv_spend_row(budget, work->looked);
-        }
     }
     return KV_MORE;
+}
+
+/* KV_DONE, KV_MORE, KV_COLD or ERR_CORRUPT_DATA. */
+static int sort_some(struct kv_range *range, size_t *budget)
+{
+    struct range_sort *sort = &range->work->sort;
+    enum range_sorted sorted;
+    while ((sorted = range_sort_step(sort, budget)) == RANGE_SORT_VALUE) {
+        const struct range_item *item = &sort->items[sort->at];
+        struct row_fields fields;
+        int result = read_fields(range, item, &fields);
+        if (result != 0) {
+            return result;
+        }
+        kv_spend_row(budget, item->len);
+        range_sort_rank_value(sort, fields.value);
+    }
+    return sorted == RANGE_SORT_DONE ? KV_DONE : KV_MORE;
 }
 
 static void cut_to_limit(struct kv_range *range)
@@ -424,6 +387,26 @@ static void cut_to_limit(struct kv_range *range)
         work->items.count = (size_t)limit;
     }
     range->kvs = work->items.count;
+}
+
+static int collect_and_sort_batch(struct kv_range *range, size_t *budget)
+{
+    struct kv_range_work *work = range->work;
+    if (work->stage == STAGE_COLLECT) {
+        if (collect(range, budget) == KV_MORE) {
+            return KV_MORE;
+        }
+        if (!by_key(work->request)) {
+            range_sort_begin(&work->sort, &work->items);
+        }
+        work->stage = STAGE_SORT;
+    }
+    int progress = sort_some(range, budget);
+    if (progress == KV_DONE) {
+        cut_to_limit(range);
+        work->stage = work->walked ? STAGE_MEASURE : STAGE_COLLECT;
+    }
+    return progress;
 }
 
 /* 0, KV_COLD or ERR_CORRUPT_DATA. */
@@ -492,28 +475,11 @@ static int resolve(struct kv_range *range, size_t *budget)
         }
         ready(range);
     }
-    if (work->stage == STAGE_COLLECT) {
-        int progress = collect(range, budget);
+    while (work->stage == STAGE_COLLECT || work->stage == STAGE_SORT) {
+        int progress = collect_and_sort_batch(range, budget);
         if (progress != KV_DONE) {
             return progress;
         }
-        work->stage = STAGE_ORDER;
-    }
-    if (work->stage == STAGE_ORDER) {
-        int progress = by_value(work->request) ? order_by_value(range, budget) : KV_DONE;
-        if (progress != KV_DONE) {
-            return progress;
-        }
-        range_sort_begin(&work->sort, &work->items, compare_items, range);
-        work->stage = STAGE_SORT;
-    }
-    if (work->stage == STAGE_SORT) {
-        int progress = is_sorted(work->request) ? sort_some(range, budget) : KV_DONE;
-        if (progress != KV_DONE) {
-            return progress;
-        }
-        cut_to_limit(range);
-        work->stage = STAGE_MEASURE;
     }
     if (work->stage == STAGE_MEASURE) {
         int progress = measure_items(range, budget);
@@ -530,7 +496,7 @@ int range_resolve(struct kv_range *range, size_t *budget)
     int progress = resolve(range, budget);
     index_walk_pause(&range->work->walk);
     row_reader_end(&range->work->rows);
-    return range->work->corrupt ? ERR_CORRUPT_DATA : progress;
+    return progress;
 }
 
 int kv_range_resolve(struct kv_range *range, size_t budget)

@@ -3,33 +3,21 @@
 #include "kv/mvcc/range_impl.h"
 
 enum { LEASE_KEYS = 1024 }; /* the most keys to search for changed ones at a time */
-enum { MERGE_ROWS = 64 };   /* of each run; most are usually in memory, because the range has just read them */
 
 static bool add(struct kv_fetch *fetch, const struct range_item *item)
 {
     return fetch_add(fetch, item->revision, item->len);
 }
 
-/* These four return the number of next reads that are among the added records. */
+/* These three return the number of next reads that are among the added records. */
 
-static size_t add_unordered(struct kv_fetch *fetch, const struct kv_range_work *work)
+static size_t add_unranked(struct kv_fetch *fetch, const struct range_sort *sort)
 {
-    size_t at = work->at;
-    for (bool more = true; more && at < work->items.count; at++) {
-        more = add(fetch, &work->items.items[at]);
+    size_t at = sort->at;
+    for (bool more = true; more && at < sort->span.end; at++) {
+        more = add(fetch, &sort->items[at]);
     }
-    return at - work->at;
-}
-
-static size_t add_unmerged(struct kv_fetch *fetch, const struct kv_range_work *work)
-{
-    const struct range_item *items = work->items.items;
-    size_t left = work->sort.left, right = work->sort.right;
-    for (bool more = true; more && right < work->items.count && left < work->sort.left + MERGE_ROWS;) {
-        more = add(fetch, &items[left++]);
-        more &= add(fetch, &items[right++]);
-    }
-    return 2;
+    return at - sort->at;
 }
 
 static size_t add_unmeasured(struct kv_fetch *fetch, const struct kv_range *range)
@@ -64,8 +52,7 @@ struct kv_fetch *kv_range_fetch(struct kv_range *range)
 {
     struct kv_range_work *work = range->work;
     struct kv_fetch *fetch = fetch_new(range->kv);
-    work->fetched = work->stage == STAGE_ORDER   ? add_unordered(fetch, work)
-                    : work->stage == STAGE_SORT  ? add_unmerged(fetch, work)
+    work->fetched = work->stage == STAGE_SORT    ? add_unranked(fetch, &work->sort)
                     : work->stage == STAGE_READY ? add_unread(fetch, range)
                                                  : add_unmeasured(fetch, range);
     return fetch;

@@ -5,7 +5,7 @@
 #include "kv/mvcc/range.h"
 #include "kv/mvcc/range_sort.h"
 
-enum range_stage { STAGE_COUNT, STAGE_COLLECT, STAGE_ORDER, STAGE_SORT, STAGE_MEASURE, STAGE_READY };
+enum range_stage { STAGE_COUNT, STAGE_COLLECT, STAGE_SORT, STAGE_MEASURE, STAGE_READY };
 
 /* The leases of a response's keys, run-length encoded. */
 struct range_leases {
@@ -32,10 +32,9 @@ struct kv_range_work {
     struct range_items items;
     struct range_leases leases; /* for keys_only, unless the keys are collected */
     struct range_sort sort;
-    size_t looked;          /* bytes of records that the last comparison read */
-    bool corrupt;           /* a comparison could not read a record */
+    uint64_t matched;       /* keys collected so far, including those that a sort has dropped */
     struct row_reader rows; /* open during one step */
-    size_t at;              /* the next item to order, measure or read */
+    size_t at;              /* the next item to measure or read */
     uint64_t read_left;     /* kvs not read yet */
     uint64_t chunk_left;    /* kvs left in the current chunk; UINT64_MAX = no chunks */
     uint64_t chunk_counted; /* kvs in the chunk being measured; their size follows */

@@ -7,9 +7,15 @@
 bool range_lease_is_current(const struct kv_range *range, const struct range_item *item)
 {
     const struct kv *kv = range->kv;
+    const struct index_key *key = item->key;
+    bool same_lease = revision_compare(item->revision, index_change_revision(&key->newest)) == 0 ||
+                      (!key->lease_changed && range->revision >= kv->loaded_revision);
+    if (!same_lease || !key->leased) {
+        return same_lease;
+    }
     /* A bulk delete detaches its keys in steps, before they get their tombstones. */
-    return revision_compare(item->revision, index_change_revision(&item->key->newest)) == 0 &&
-           kv->bulk_delete.leases.lease == NULL && !index_range_deleted(kv->index, index_key_bytes(item->key));
+    return index_change_live(&key->newest) && kv->bulk_delete.leases.lease == NULL &&
+           !index_range_deleted(kv->index, index_key_bytes(key));
 }
 
 void range_leases_add(struct range_leases *leases, int64_t lease)

@@ -1,18 +1,34 @@
-/* Sorted and filtered range reads: the keys are collected first and then sorted, in steps. The sort is stable, so
- * ties stay in key order. */
+/* Sorts the collected keys of a range read, in place and in steps. Ties stay in key order.
+ *
+ * It is a three-way quicksort on ranks of a fixed size, which skips everything beyond the limit. Values are too large
+ * to hold and too costly to read for each comparison. So each value is read once and ranked against one reference
+ * value: by where it first differs, and by its bytes from there on. Only items of equal rank are read again, with one
+ * of them as the new reference. A common prefix of any length therefore costs no further reads. That second read keeps
+ * copies if they fit, because values with many fields can tie many times. */
 #ifndef KV_MVCC_RANGE_SORT_H
 #define KV_MVCC_RANGE_SORT_H
 
+#include "base/random.h"
 #include "kv/index/index.h"
+
+struct range_rank {
+    uint64_t words[3]; /* most significant first */
+};
 
 /* One key of a response, as of the range's revision. */
 struct range_item {
     const struct index_key *key;
     struct revision revision;
     int64_t created, version;
-    int64_t lease;  /* only set for keys_only */
-    uint64_t order; /* the sort key; for a value, its first 8 bytes */
-    uint32_t len;   /* of the record */
+    union {
+        int64_t lease; /* only set for keys_only, after the sort */
+        struct {
+            uint32_t at, len;
+        } copy; /* of the value, in range_sort.copies */
+    };
+    struct range_rank rank;
+    uint32_t position; /* among the collected keys, in key order */
+    uint32_t len;      /* of the record */
 };
 
 struct range_items {
@@ -23,22 +39,46 @@ struct range_items {
 void range_items_add(struct range_items *list, const struct range_item *item);
 void range_items_free(struct range_items *list);
 
-/* A bottom-up merge sort. `compare` returns < 0, 0 or > 0. Equal items keep their order. */
-struct range_sort {
-    struct range_items *list;
-    struct range_item *spare; /* scratch space, as long as the list */
-    size_t width;             /* runs of this length are sorted */
-    size_t at;                /* the pair of runs being merged begins here */
-    size_t left, right, out;  /* next positions in the two runs and in the output */
-    int (*compare)(void *arg, const struct range_item *a, const struct range_item *b);
-    void *arg;
-    bool undecided; /* `compare` sets it to move no item. The same two are compared again once it is cleared */
+/* Items that belong at the positions [start, end), in an order that is not known yet. */
+struct range_span {
+    size_t start, end;
+    bool unranked;     /* their values must be read first */
+    size_t tied_bytes; /* the size of their records, if they had equal ranks */
 };
 
-void range_sort_begin(struct range_sort *sort, struct range_items *list,
-                      int (*compare)(void *arg, const struct range_item *a, const struct range_item *b), void *arg);
-/* true = done; the list is sorted. Reduces *budget by the items moved. */
-bool range_sort_step(struct range_sort *sort, size_t *budget);
-void range_sort_free(struct range_sort *sort);
+struct range_sort {
+    /* Set these five, and zero the rest. */
+    bool by_value, descending;
+    uint64_t limit; /* only this many first positions are sorted */
+    struct random random;
+    size_t *kept_bytes; /* memory that all ranges use for copies */
+
+    struct range_item *items;
+    struct range_span *waiting; /* a stack */
+    size_t waiting_count, waiting_capacity;
+    struct range_span span; /* being ranked or partitioned; empty = none */
+    size_t at;              /* its next item */
+    size_t less, greater;   /* its items before `less` are below the pivot, and those from `greater` on above it */
+    struct range_rank pivot;
+    struct buffer reference; /* the value of an unranked span's first item */
+    size_t equal_bytes;      /* the size of the records whose rank equals the pivot */
+    uint8_t *copies;         /* the values of one span */
+    size_t copies_len, copies_capacity;
+    size_t copied_end; /* of that span, once all are copied. Spans are sorted from left to right */
+};
+
+/* Unless the sort is by value, every item needs this before range_sort_begin. */
+void range_sort_rank_number(const struct range_sort *sort, struct range_item *item, int64_t number);
+/* The list must not change until the sort is done. A sort that is done can begin again. */
+void range_sort_begin(struct range_sort *sort, struct range_items *list);
+
+enum range_sorted {
+    RANGE_SORT_DONE,
+    RANGE_SORT_MORE, /* *budget is used up */
+    RANGE_SORT_VALUE /* pass the value of items[at] to range_sort_rank_value; the rest of the span follows in order */
+};
+enum range_sorted range_sort_step(struct range_sort *sort, size_t *budget);
+void range_sort_rank_value(struct range_sort *sort, struct bytes value);
+void range_sort_free(struct range_sort *sort); /* safe to repeat */
 
 #endif

@@ -30,6 +30,7 @@ struct kv_response {
     struct deferred_read *next_read; /* the first read that is not assigned to a part yet */
     bool measured;
     struct kv_range range; /* of the read in progress */
+    struct kv_range first; /* of the first read with records, which stays resolved until it is sent */
     struct buffer encoded; /* bytes to send before the range's records */
     size_t encoded_sent;
 };
@@ -121,6 +122,15 @@ static int resolve_range(struct kv_response *r, size_t *budget)
     return client_read_end(r->kv, range_resolve(&r->range, budget));
 }
 
+/* A pin is a list node and cannot move. The response's own pin covers the range. */
+static void move_range(struct kv_range *to, struct kv_range *from)
+{
+    kv_pin_drop(&from->pin);
+    *to = *from;
+    to->pin.node = (struct list){0};
+    from->work = NULL;
+}
+
 static int measure_read(struct kv_response *r, struct part *part, size_t *budget)
 {
     if (r->range.work == NULL) {
@@ -131,6 +141,9 @@ static int measure_read(struct kv_response *r, struct part *part, size_t *budget
         part->read->kvs_bytes = part->size = r->range.kvs_bytes;
         part->read->count = r->range.count;
         part->read->more = r->range.more;
+        if (r->first.work == NULL && r->range.kvs_bytes > 0) {
+            move_range(&r->first, &r->range);
+        }
         kv_range_end(&r->range);
     }
     return progress;
@@ -191,10 +204,12 @@ static void begin_part(struct kv_response *r)
         put_field_start(&r->encoded, part->tag, part->size);
     }
     put_head(&r->encoded, part);
-    if (part->read != NULL && part->read->kvs_bytes > 0) {
-        range_start_deferred(r->kv, part->read, &r->range);
-    } else {
+    if (part->read == NULL || part->read->kvs_bytes == 0) {
         put_tail(&r->encoded, part);
+    } else if (r->first.work != NULL) {
+        move_range(&r->range, &r->first);
+    } else {
+        range_start_deferred(r->kv, part->read, &r->range);
     }
 }
 
@@ -255,6 +270,7 @@ struct kv_range *kv_response_range(struct kv_response *response)
 void kv_response_end(struct kv_response *response)
 {
     kv_range_end(&response->range);
+    kv_range_end(&response->first);
     kv_pin_drop(&response->pin);
     buffer_free(&response->encoded);
     free(response->parts);

@@ -194,6 +194,7 @@ static void set_revisions(struct opening *o, int64_t scheduled, int64_t finished
     kv->stored_digest = load_digest(o->rows);
     kv->revision = finished > kv->revision ? finished : kv->revision;
     kv->revision = scheduled > kv->revision ? scheduled : kv->revision;
+    kv->loaded_revision = kv->revision;
     kv->compact_revision = scheduled > finished ? scheduled : finished;
     kv->compact_revision = kv->compact_revision < -1 ? -1 : kv->compact_revision;
     compact_init(kv);

@@ -413,7 +413,7 @@ static void test_steps_that_look_at_values_are_short_in_bytes_too(void **state)
         steps++;
     }
     kv_range_end(&range);
-    assert_in_range(steps, 4 * STEPS_AT_LEAST, 100 * STEPS_AT_LEAST); /* each comparison looks at two */
+    assert_in_range(steps, STEPS_AT_LEAST, 3 * STEPS_AT_LEAST);
 
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
     Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT, *compares[] = {&compare};

@@ -248,6 +248,29 @@ static void test_slow_clients_share_a_limit_on_copies_of_records(void **state)
     kv_fixture_close(&bed);
 }
 
+static void test_a_sorted_read_is_not_sorted_again_to_be_sent(void **state)
+{
+    (void)state;
+    struct kv_fixture bed;
+    open_filled(&bed, 0);
+    Etcdserverpb__TxnRequest *txn = new_txn();
+    Etcdserverpb__RangeRequest *range = add_range(txn);
+    range->sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__MOD;
+    range->keys_only = true;
+    struct kv_txn_read read = {.request = txn, .arena = &bed.arena, .deferred.above_bytes = ABOVE_BYTES};
+    while (kv_txn_read_step(bed.kv, &read, KV_BUDGET) == KV_MORE) {
+    }
+    struct kv_response *response = kv_response_start(&read.response->base, &read.deferred);
+    while (kv_response_resolve(response, KV_BUDGET) == KV_MORE) {
+    }
+    uint8_t out[1000];
+    size_t n;
+    assert_int_equal(kv_response_read(response, out, sizeof out, &n), KV_MORE);
+    assert_int_equal(n, sizeof out);
+    kv_response_end(response);
+    kv_fixture_close(&bed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -256,6 +279,7 @@ int main(void)
         cmocka_unit_test(test_reads_of_cold_records_are_deferred_halfway),
         cmocka_unit_test(test_a_member_that_does_not_respond_reads_nothing),
         cmocka_unit_test(test_slow_clients_share_a_limit_on_copies_of_records),
+        cmocka_unit_test(test_a_sorted_read_is_not_sorted_again_to_be_sent),
     };
     return cmocka_run_group_tests(tests, NULL, free_requests);
 }
