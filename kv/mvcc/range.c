@@ -14,6 +14,7 @@
 #define LEASE_BATCH 256      /* keys whose records can be prefetched together, for their leases */
 #define SORT_BATCH 1000      /* the fewest keys to collect before those beyond the limit are dropped */
 #define SORT_BATCH_LIMITS 16 /* the same as a multiple of the limit, because the keys that stay are sorted again */
+#define VALUE_BATCH 65536    /* SORT_BATCH for values: in a larger batch, more records share a page */
 
 /* --- start -------------------------------------------------------------------------------------------------------- */
 
@@ -302,7 +303,6 @@ static bool walk_and_measure(struct kv_range *range, size_t *budget)
     return false;
 }
 
-/* The number to sort the item by, if the sort target is one. */
 static int64_t sort_number(const Etcdserverpb__RangeRequest *r, const struct range_item *item)
 {
     switch (r->sort_target) {
@@ -310,10 +310,8 @@ static int64_t sort_number(const Etcdserverpb__RangeRequest *r, const struct ran
         return item->version;
     case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE:
         return item->created;
-    case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__MOD:
-        return item->revision.main;
     default:
-        return 0;
+        return item->revision.main;
     }
 }
 
@@ -327,7 +325,8 @@ static int read_fields(struct kv_range *range, const struct range_item *item, st
 
 static bool batch_is_full(const struct kv_range_work *work)
 {
-    return work->items.count >= SORT_BATCH && work->items.count / SORT_BATCH_LIMITS >= work->sort.limit;
+    size_t fewest = work->sort.by_value ? VALUE_BATCH : SORT_BATCH;
+    return work->items.count >= fewest && work->items.count / SORT_BATCH_LIMITS >= work->sort.limit;
 }
 
 /* KV_DONE once all keys are collected, or a batch of them. */

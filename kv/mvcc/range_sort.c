@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #define COMPARISONS_PER_BUDGET 8
+#define GROUP_ITEMS 512                 /* this many neighboring records are cheap to read in any order */
 #define COPIES_BYTES ((size_t)16 << 20) /* of all sorts together */
 
 /* The layout of a value's rank, as big-endian bytes. It starts with the place of the first difference. */
@@ -139,7 +140,8 @@ static void swap(struct range_item *a, struct range_item *b)
 
 static void push_span(struct range_sort *sort, struct range_span span)
 {
-    if (span.end - span.start < 2 || span.start >= sort->limit) {
+    size_t count = span.end - span.start;
+    if (sort->grouping ? count <= GROUP_ITEMS || span.unranked : count < 2 || span.start >= sort->limit) {
         return;
     }
     if (sort->waiting_count == sort->waiting_capacity) {
@@ -158,6 +160,7 @@ static void begin_span(struct range_sort *sort, struct range_span span)
     sort->greater = span.end;
     if (span.unranked) {
         swap(chosen, &sort->items[span.start]);
+        sort->grouping = false;
         reserve_copies(sort);
     } else {
         sort->pivot = chosen->rank;
@@ -191,6 +194,10 @@ void range_sort_begin(struct range_sort *sort, struct range_items *list)
     sort->items = list->items;
     drop_copies(sort);
     push_span(sort, (struct range_span){.end = list->count, .unranked = sort->by_value});
+    if (sort->by_value && list->count > GROUP_ITEMS) {
+        sort->grouping = true;
+        push_span(sort, (struct range_span){.end = list->count});
+    }
 }
 
 enum range_sorted range_sort_step(struct range_sort *sort, size_t *budget)

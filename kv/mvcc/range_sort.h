@@ -54,6 +54,7 @@ struct range_sort {
     size_t *kept_bytes; /* memory that all ranges use for copies */
 
     struct range_item *items;
+    bool grouping; /* no value is read yet: the items are first put roughly in the order of their records */
     struct range_span *waiting; /* a stack */
     size_t waiting_count, waiting_capacity;
     struct range_span span; /* being ranked or partitioned; empty = none */
@@ -67,7 +68,7 @@ struct range_sort {
     size_t copied_end; /* of that span, once all are copied. Spans are sorted from left to right */
 };
 
-/* Unless the sort is by value, every item needs this before range_sort_begin. */
+/* Every new item needs this before range_sort_begin. For a sort by value, the number is its mod revision. */
 void range_sort_rank_number(const struct range_sort *sort, struct range_item *item, int64_t number);
 /* The list must not change until the sort is done. A sort that is done can begin again. */
 void range_sort_begin(struct range_sort *sort, struct range_items *list);

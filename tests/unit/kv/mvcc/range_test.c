@@ -126,6 +126,29 @@ static void test_every_order_and_limit_matches_a_plain_sort(void **state)
     kv_fixture_close(&bed);
 }
 
+static void test_the_best_values_of_several_batches_are_merged(void **state)
+{
+    (void)state;
+    enum { MANY = 70000, LIMIT = 600 };
+    struct kv_fixture bed;
+    kv_fixture_open(&bed, NULL);
+    for (unsigned i = 0; i < MANY; i++) {
+        unsigned n = i * 7919 % MANY;
+        kv_fixture_put(&bed, key_name(&bed, i), arena_printf(&bed.arena, "%05u%030u", n / 100, n), 0);
+        kv_fixture_forget(&bed);
+    }
+    Etcdserverpb__RangeRequest *request = all_keys(&bed);
+    request->sort_target = TARGET(VALUE);
+    request->sort_order = ORDER(ASCEND);
+    request->limit = LIMIT;
+    const Etcdserverpb__RangeResponse *got = get(&bed, request);
+    assert_int_equal(got->n_kvs, LIMIT);
+    for (unsigned n = 0; n < LIMIT; n++) {
+        assert_memory_equal(got->kvs[n]->value.data, arena_printf(&bed.arena, "%05u%030u", n / 100, n), 35);
+    }
+    kv_fixture_close(&bed);
+}
+
 /* --- work --------------------------------------------------------------------------------------------------------- */
 
 /* The budget that it takes to resolve the range. */
@@ -160,7 +183,7 @@ static void test_values_that_start_alike_or_are_equal_are_read_once(void **state
         request->sort_order = ORDER(ASCEND);
         assert_in_range(cost(&bed, request), KEYS * READ_COST, KEYS * (READ_COST + 6));
         request->limit = 10;
-        assert_in_range(cost(&bed, request), KEYS * READ_COST, KEYS * (READ_COST + 2));
+        assert_in_range(cost(&bed, request), KEYS * READ_COST, KEYS * (READ_COST + 3));
         kv_fixture_close(&bed);
     }
 }
@@ -282,6 +305,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_order_and_limit_matches_a_plain_sort),
+        cmocka_unit_test(test_the_best_values_of_several_batches_are_merged),
         cmocka_unit_test(test_values_that_start_alike_or_are_equal_are_read_once),
         cmocka_unit_test(test_values_that_tie_in_many_fields_are_read_twice),
         cmocka_unit_test(test_a_limit_saves_the_work_beyond_it),
