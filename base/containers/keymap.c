@@ -70,6 +70,28 @@ struct keymap_node *keymap_find(const struct keymap *m, struct bytes key)
     return n != NULL ? n : find_in(&m->old, hash, key);
 }
 
+void keymap_expect(const struct keymap *m, const struct bytes *keys, size_t count)
+{
+    uint32_t hashes[KEYMAP_EXPECT_MAX];
+    CHECK(count <= KEYMAP_EXPECT_MAX);
+    if (m->count == 0) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        hashes[i] = hash_key(m->seed, keys[i]);
+        __builtin_prefetch(&m->now.buckets[hashes[i] & m->now.mask]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        __builtin_prefetch(m->now.buckets[hashes[i] & m->now.mask]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct keymap_node *first = m->now.buckets[hashes[i] & m->now.mask];
+        if (first != NULL) {
+            __builtin_prefetch(first->hash == hashes[i] ? (const void *)first->key : first->next);
+        }
+    }
+}
+
 static void put(struct keymap_table *t, struct keymap_node *node)
 {
     struct keymap_node **bucket = &t->buckets[node->hash & t->mask];

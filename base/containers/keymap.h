@@ -32,6 +32,9 @@ void keymap_free(struct keymap *m); /* frees only the table; the caller owns the
 
 /* Returns NULL if the key is not in the map. */
 struct keymap_node *keymap_find(const struct keymap *m, struct bytes key);
+/* Optional: prefetches what the lookups of these keys will touch, so that their cache misses overlap. */
+#define KEYMAP_EXPECT_MAX 32
+void keymap_expect(const struct keymap *m, const struct bytes *keys, size_t count);
 /* The key must not be in the map yet. */
 void keymap_insert(struct keymap *m, struct keymap_node *node, struct bytes key);
 /* The node must be in the map. */

@@ -56,6 +56,8 @@ int lease_authorize_keys(const struct lease_table *t, int64_t id, size_t *left, 
                          void *arg, size_t *budget);
 /* The lease of a key; 0 = none. */
 int64_t lease_of(const struct lease_table *t, struct bytes key);
+/* Optional: prefetches for lease_of, as keymap_expect does. */
+void lease_expect_keys(const struct lease_table *table, const struct bytes *keys, size_t count);
 
 /* Revokes a lease in slices. LEASE_KEY returns its next key in byte order, already detached, for the caller to delete;
  * *key is valid until the next call. LEASE_MORE: *budget is used up, call again. LEASE_END: all keys were returned, the

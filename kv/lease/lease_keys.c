@@ -181,3 +181,8 @@ int64_t lease_of(const struct lease_table *t, struct bytes key)
     const struct lease_key *k = find_key(t, key);
     return k == NULL ? 0 : k->lease->id;
 }
+
+void lease_expect_keys(const struct lease_table *t, const struct bytes *keys, size_t count)
+{
+    keymap_expect(&t->by_key, keys, count);
+}

@@ -4,6 +4,7 @@
  *  - In key order with keys only: the same, but the records are built from the index and the leases.
  *  - Sorted or filtered: the keys are collected first. With a limit, they are sorted in batches, and only the best
  *    stay. An order by key needs no sort, because the index is walked in that direction. */
+#include "base/containers/keymap.h"
 #include "kv/mvcc/op.h"
 #include "kv/mvcc/range_impl.h"
 
@@ -424,6 +425,21 @@ static int find_lease(struct kv_range *range, struct range_item *item, size_t *b
     return result;
 }
 
+static void expect_leases(const struct kv_range *range)
+{
+    const struct kv_range_work *work = range->work;
+    struct bytes keys[KEYMAP_EXPECT_MAX];
+    size_t count = 0;
+    for (size_t i = work->at; i < work->items.count && i < work->at + KEYMAP_EXPECT_MAX; i++) {
+        if (work->items.items[i].key->leased) {
+            keys[count++] = index_key_bytes(work->items.items[i].key);
+        }
+    }
+    if (count > 1) {
+        lease_expect_keys(range->kv->leases, keys, count);
+    }
+}
+
 static int measure_items(struct kv_range *range, size_t *budget)
 {
     struct kv_range_work *work = range->work;
@@ -433,6 +449,9 @@ static int measure_items(struct kv_range *range, size_t *budget)
             return KV_MORE;
         }
         --*budget;
+        if (work->request->keys_only && work->at % KEYMAP_EXPECT_MAX == 0) {
+            expect_leases(range);
+        }
         int result = work->request->keys_only ? find_lease(range, item, budget) : 0;
         if (result != 0) {
             return result;
