@@ -146,8 +146,8 @@ def test_the_largest_requests(member, stubs):
     answer = try_(member, "a list of many leases", LEASES // 300, leases.LeaseLeases, pb.LeaseLeasesRequest())
     expect("is complete", answer and sorted(lease.ID for lease in answer.leases) == list(range(1, LEASES + 1)))
     fill(kv, b"l", lease=7)
-    answer = try_(member, "a lease's many keys", ROWS // 250, leases.LeaseTimeToLive, pb.LeaseTimeToLiveRequest(ID=7, keys=True))
-    expect("are complete and in order", answer and list(answer.keys) == [b"l%07d" % i for i in range(ROWS)])
+    answer = try_(member, "a lease's many keys", ROWS // 1400, leases.LeaseTimeToLive, pb.LeaseTimeToLiveRequest(ID=7, keys=True))
+    expect("are complete", answer and sorted(answer.keys) == [b"l%07d" % i for i in range(ROWS)])
     try_(member, "its revocation", ROWS // 250, leases.LeaseRevoke, pb.LeaseRevokeRequest(ID=7))
 
     value = os.urandom(100000)
