@@ -30,7 +30,11 @@ func leases(c *v3.Client) {
 	fill(c, "attached/", keys, small, v3.WithLease(large))
 	commit(c)
 	read("List a lease's 50,000 keys", func() { expect(len(must(c.TimeToLive(ctx, large, v3.WithAttachedKeys())).Keys), keys) })
+	before := v3.WithRev(revision(c))
 	write(c, "Revoke that lease", func() { must(c.Revoke(ctx, large)) })
+	read("Keys only, before that revocation", func() {
+		expect(len(must(c.Get(ctx, "attached/", v3.WithPrefix(), v3.WithKeysOnly(), before)).Kvs), keys)
+	})
 	expire(c)
 }
 
