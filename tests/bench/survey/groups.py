@@ -1,5 +1,6 @@
 """The survey's groups of rows. Each group gets a new cluster. Most rows are in tests/interop/workloads."""
 
+import glob
 import os
 import time
 from collections.abc import Callable
@@ -118,6 +119,16 @@ def evict_file(path: str) -> None:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
+def restarts(meter: Meter, follower: Server) -> None:
+    """The first restart is like one after a reboot. It leaves the page cache warm for the second."""
+    for row, cold in (("Cold restart, catch up 2,000 entries", True), ("Warm restart, likewise", False)):
+        meter.cluster.kill(follower)
+        meter.workload("churn", f"--scale={min(1, meter.scale)}")  # etcd keeps 5,000 entries for a follower
+        for file in filter(os.path.isfile, glob.glob(f"{follower.data}/member/*/*")) if cold else ():
+            evict_file(file)
+        catch_up(meter, row, follower, snapshots=0)
+
+
 def disk(meter: Meter) -> None:
     cluster, snapshot = meter.cluster, f"{meter.cluster.folder}/snapshot.db"
     with cloud.Cloud(cluster) as rented:
@@ -131,10 +142,7 @@ def disk(meter: Meter) -> None:
         meter.measure("Cold `snapshot save`", lambda: meter.command(*ctl, "snapshot", "save", snapshot))
         if cluster.kind == "kedge":
             meter.measure("`backup now`", lambda: meter.command(*ctl, "backup", "now", "--wait"))
-        cluster.kill(follower)
-        meter.workload("churn", f"--scale={min(1, meter.scale)}")  # etcd keeps 5,000 entries for a follower
-        evict_file(f"{follower.data}/member/snap/db")
-        catch_up(meter, "Cold restart, catch up 2,000 entries", follower, snapshots=0)
+        restarts(meter, follower)
         cluster.kill()
         evict_file(snapshot)
         status = [*host.launcher, tool(cluster.kind, "utl"), "snapshot", "status", snapshot]

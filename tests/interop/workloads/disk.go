@@ -43,7 +43,7 @@ func age(c *v3.Client) {
 func cold(c *v3.Client) {
 	n, order := objects(), shuffled(objects(), 5)
 	writeWithLatency(c, "Put p99 at 400 objects/s", func() time.Duration {
-		return p99(scaled(2000), 400, func(i int) { must(c.Do(ctx, putObject(order[i]))) })
+		return p99(scaled(6000), 400, func(i int) { must(c.Do(ctx, putObject(order[i]))) })
 	})
 	maintenance := pb.NewMaintenanceClient(c.ActiveConnection())
 	putsDuring(c, "a snapshot", func() { must(io.Copy(io.Discard, must(c.SnapshotWithVersion(ctx)).Snapshot)) })

@@ -28,9 +28,9 @@ func distant(c *v3.Client) {
 	size := scaled(1_000_000)
 	put := func(i int) { must(c.Put(ctx, "distant", value(i, size))) }
 	get := func(int) { expect(len(must(c.Get(ctx, "distant")).Kvs[0].Value), size) }
-	each(5, 1, put) // TCP and HTTP/2 open their windows
+	each(10, 1, put) // TCP and HTTP/2 open their windows
 	commit(c)
 	write(c, "10 puts of 1 MB from 20 ms away", func() { each(10, 1, put) })
-	each(5, 1, get)
+	each(10, 1, get)
 	read("Get 1 MB from 20 ms away", func() { get(0) })
 }
