@@ -95,6 +95,7 @@ struct bytes arena_copy(struct arena *a, struct bytes content)
 {
     uint8_t *p = arena_alloc(a, content.len);
     if (content.len > 0) {
+        mem_prefault(p, content.len);
         memcpy(p, content.data, content.len);
     }
     return bytes_of(p, content.len);

@@ -6,6 +6,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 /* --- allocation that cannot fail ---------------------------------------------------------------------------------- */
 
@@ -14,6 +16,14 @@ void *mem_alloc(size_t size)
     void *p = malloc(size == 0 ? 1 : size);
     CHECK(p != NULL, "out of memory (%zu bytes)", size);
     return p;
+}
+
+void mem_prefault(void *block, size_t size)
+{
+    if (size >= (size_t)64 << 10) {
+        size_t to_page = -(uintptr_t)block % (size_t)getpagesize();
+        (void)madvise((char *)block + to_page, size - to_page, MADV_POPULATE_WRITE); /* needs Linux 5.14 */
+    }
 }
 
 void *mem_zalloc(size_t size)
@@ -62,6 +72,7 @@ struct shared *shared_copy(struct bytes content)
 {
     struct shared *buffer = shared_new(content.len);
     if (content.len > 0) {
+        mem_prefault(buffer->data, content.len);
         memcpy(buffer->data, content.data, content.len);
     }
     return buffer;

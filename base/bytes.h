@@ -97,6 +97,9 @@ void *mem_zalloc(size_t size);
 void *mem_realloc(void *old, size_t size);
 char *mem_strdup(const char *text);
 char *mem_printf(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Call it before filling a new block. A large one comes straight from the kernel, and one system call for all its pages
+ * is cheaper than a fault for each. */
+void mem_prefault(void *block, size_t size);
 
 /* Fixed-width integers in byte streams. */
 static inline void put_be64(uint8_t *p, uint64_t v)

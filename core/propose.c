@@ -124,6 +124,7 @@ static struct shared *encode_around(const Etcdserverpb__RequestHeader *header, u
     len += time_field_size(header);
     struct shared *data =
         shared_new(1 + varint_size(request.len) + request.len + varint_size(HEADER_TAG) + varint_size(len) + len);
+    mem_prefault(data->data, data->len);
     uint8_t *at = put_bytes(data->data, tag, request);
     at = put_number(at, HEADER_TAG, len);
     at = put_number(at, HEADER_ID_TAG, header->id);

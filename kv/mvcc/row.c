@@ -186,6 +186,7 @@ struct row *row_new(struct arena *arena, struct revision revision, bool tombston
     row->key_offset = fields->key.len == 0 ? 0 : (uint32_t)(1 + varint_size(fields->key.len));
     row->revision = revision;
     row->revision_len = (uint8_t)row_revision_put(row->revision_bytes, revision, tombstone);
+    mem_prefault(row->data, size);
     row_encode(row->data, fields);
     return row;
 }

@@ -197,6 +197,7 @@ static int put(struct writer *w, enum backend_table table, struct bytes key, str
     MDB_val k = lmdb_val(key), v = {.mv_size = value.len + LMDB_ROW_CRC};
     int rc = table == BACKEND_KEY ? put_revision(w, &k, &v) : mdb_put(w->txn, w->l->tables[table], &k, &v, MDB_RESERVE);
     if (rc == 0) {
+        mem_prefault(v.mv_data, v.mv_size);
         lmdb_row_seal(table, key, value, v.mv_data);
     }
     return rc;
