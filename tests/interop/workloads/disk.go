@@ -62,7 +62,7 @@ func cold(c *v3.Client) {
 	once("Cold defragmentation", func() { must(maintenance.Defragment(ctx, &pb.DefragmentRequest{})) })
 }
 
-// churn writes the entries that a stopped follower misses.
+// churn appends small entries to the Raft log.
 func churn(c *v3.Client) {
 	each(scaled(2000), clients, func(i int) { must(c.Put(ctx, key("missed/", i), value(i, small))) })
 	commit(c)
