@@ -1,5 +1,6 @@
 /* Declarations that are private to the gRPC server: server.c (addresses, start, stop), http2.c (a connection's
- * session), window.c (its receive windows), stream.c, stream_message.c and stream_send.c (a call over a stream), and lane.c (admission control). */
+ * session), window.c (its receive windows), stream.c, stream_message.c and stream_send.c (a call over a stream),
+ * and lane.c (admission control). */
 #ifndef GRPC_SERVER_IMPL_H
 #define GRPC_SERVER_IMPL_H
 

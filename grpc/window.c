@@ -40,7 +40,7 @@ void window_narrow(struct http2 *h)
         window_release(h);
         set_stream_windows(h, HTTP2_STREAM_WINDOW);
         nghttp2_session_set_local_window_size(h->session, NGHTTP2_FLAG_NONE, 0, HTTP2_CONNECTION_WINDOW);
-        http2_flush(h);
+        connection_flush(h->connection);
     }
 }
 

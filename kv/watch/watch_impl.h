@@ -3,6 +3,7 @@
  *     watch_event.c    batches: the encoded events of one revision; the ring of recent ones
  *     watch_index.c    finds a key's watchers: a hash table for single keys, an interval tree for ranges
  *     watch_hub.c      publishing, fan-out in slices, the order of work
+ *     watch_group.c    a group's place in an index
  *     watch_lag.c      unsynced watchers: their positions, parking, which sweep a stream waits for
  *     watch_catchup.c  the sweep through history and ring, rejoining
  *     watch_evict.c    the memory limit for queued events
@@ -388,7 +389,7 @@ void watch_offer(struct watch_group *g, struct watch_batch *batch, uint32_t even
 /* The budget that prev_kv lookups have used since the last call. */
 size_t watch_look_up_work(struct watch_hub *h);
 
-/* watch_stream.c */
+/* watch_group.c */
 /* A group always pins its target. The fan-out and the sweep find it only while it is linked. */
 void watch_group_place(struct watch_group *g, struct watch_index *index, struct watch_target *target);
 void watch_group_link(struct watch_group *g);
@@ -396,6 +397,8 @@ void watch_group_unlink(struct watch_group *g);
 void watch_group_leave_index(struct watch_group *g); /* may free its target */
 /* Adds `count` watchers to the counts of unsynced watchers, or subtracts them if !lagging. */
 void watch_group_count(const struct watch_group *g, bool lagging, size_t count);
+
+/* watch_stream.c */
 void watch_group_add(struct watch_group *g, struct watcher *w);
 /* Removes the watcher. A group without watchers becomes WATCH_DEAD, and is freed once no queued item refers to it. */
 void watch_group_drop(struct watch_group *g, struct watcher *w);
