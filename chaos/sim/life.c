@@ -168,9 +168,9 @@ static struct watch_config watch_settings(struct sim_member *m)
 }
 
 /* Apply then often waits for the disk, so that requests meet entries that are committed but not applied. */
-static bool applies_slowly(const struct sim_member *m)
+bool sim_applies_slowly(uint64_t seed)
 {
-    return m->sim->config.seed % 5 == 2;
+    return seed % 5 == 2;
 }
 
 static struct core_config core_settings(struct sim_member *m)
@@ -184,7 +184,7 @@ static struct core_config core_settings(struct sim_member *m)
         .election_ms = SIM_ELECTION_MS,
         .batch_interval_ms = 20 + (uint32_t)random_below(random, 200),
         .defer_small_batches = has_server_timing(m),
-        .max_pending_bytes = applies_slowly(m) ? 256 : 0,
+        .max_pending_bytes = sim_applies_slowly(m->sim->config.seed) ? 256 : 0,
         .snapshot_count = short_log(m) ? 2 + random_below(random, 10) : 10 + random_below(random, 200),
         .strict_reconfig = m->sim->config.seed % 2 == 0,
         .whole_check_turns = 32,

@@ -273,8 +273,9 @@ void sim_member_hash(struct sim_member *m); /* asks for HashKV, which is then ch
 void sim_member_run(struct sim_member *m);  /* what is due: jobs, then turns */
 bool sim_member_serves(const struct sim_member *m);
 bool sim_member_awake(const struct sim_member *m); /* up and not paused */
-struct sim_member *sim_leader(struct sim *s);      /* of the highest term; NULL if nobody thinks that it leads */
-void sim_member_quiet(struct sim_member *m);       /* nothing will happen to it any more of what is planned */
+bool sim_applies_slowly(uint64_t seed);
+struct sim_member *sim_leader(struct sim *s); /* of the highest term; NULL if nobody thinks that it leads */
+void sim_member_quiet(struct sim_member *m);  /* nothing will happen to it any more of what is planned */
 
 /* life.c */
 struct kv_config sim_kv_config(const struct sim_member *m);
