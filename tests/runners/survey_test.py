@@ -21,6 +21,7 @@ def test_a_time_within_the_spread_passes(times):
 
 @pytest.mark.parametrize(("figures", "miss"), [
     ({"times": (2.2, 2.2, 2.2)}, "time at 10N is 1.10"),
+    ({"times": (1, 4, 5)}, "time at 10N is 2.00"),
     ({"cpu": 2.1, "small_cpu": 0.2}, "CPU at 10N is 1.05"),
     ({"small_cpu": 0.3}, "CPU at N is 1.50"),
     ({"cpu": 1.6}, "16.0 times"),

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 SIZES = {"N": 0.1, "10N": 1.0}
 TIME, CPU = 0, 1  # the fields of a sample
 MAX_GROWTH = 15
+MAX_SPREAD = 1.25  # no spread excuses a time that exceeds its limit by more than this factor
 # The ratios to etcd that differ from 1. docs/reference/performance.md explains those above 1, in "Where kedge gains little".
 LIMITS = {
     ("20,000 puts, 1,000 clients", CPU): 0.25,
@@ -42,7 +43,8 @@ class Row:
                 if ratio is None or ratio <= limit:
                     continue
                 # Both stores wait for the same disk and network, so a time counts only if it is outside the spread of the rounds.
-                if field == CPU or min(self.values("kedge", size, field)) > limit * max(self.values("etcd", size, field)):
+                overlaps = min(self.values("kedge", size, field)) <= limit * max(self.values("etcd", size, field))
+                if field == CPU or not overlaps or ratio > limit * MAX_SPREAD:
                     yield f"{self.name}: {label} at {size} is {ratio:.2f} of etcd's, and the limit is {limit:g}"
         if (growth := self.growth() or 0) > MAX_GROWTH:
             yield f"{self.name}: CPU at 10N is {growth:.1f} times that at N, and the limit is {MAX_GROWTH}"

@@ -1,5 +1,5 @@
 // Command workloads is the client of tests/bench/survey. It sends the same requests to kedge and to etcd with etcd's own client
-// library, and checks the responses, so that a wrong result cannot count as a fast one.
+// library. It fails on errors and on wrong counts; ../differential compares the results themselves.
 //
 // usage: workloads [flags] WORKLOAD ADDRESS...
 //
