@@ -96,7 +96,8 @@ class Backup:
         self.begun, self.cpu_seconds = time.monotonic(), 0.0
         self.figures: dict[str, Any] = {"backup_error": "the backup had not finished when the load ended"}
         self.process = subprocess.Popen(["setpriv", "--pdeathsig=KILL", *command], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
-        threading.Thread(target=self.wait, daemon=True).start()
+        self.waiter = threading.Thread(target=self.wait, daemon=True)
+        self.waiter.start()
 
     def wait(self) -> None:
         errors = self.process.stderr.read() if self.process.stderr else ""
@@ -106,5 +107,6 @@ class Backup:
         failure = {"backup_error": f"the backup failed: {errors.strip()[-200:]}"}
         self.figures = failure if status != 0 else {"backup_seconds": time.monotonic() - self.begun}
 
-    def result(self) -> dict[str, Any]:
+    def result(self, wait_seconds: float = 0) -> dict[str, Any]:
+        self.waiter.join(wait_seconds)
         return self.figures
