@@ -70,3 +70,18 @@ void frame_free(struct frame_reader *r)
     r->in_message = false;
     r->head_len = 0;
 }
+
+size_t frame_trim_backlog(struct buffer *backlog, size_t unread)
+{
+    size_t read = backlog->len - unread;
+    if (read < backlog->len / 4) {
+        return read;
+    }
+    struct buffer rest = {0};
+    if (unread > 0) {
+        buffer_append(&rest, backlog->data + read, unread);
+    }
+    buffer_free(backlog);
+    *backlog = rest;
+    return 0;
+}

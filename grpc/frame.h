@@ -39,6 +39,10 @@ static inline size_t frame_buffered(const struct frame_reader *reader)
 }
 void frame_free(struct frame_reader *reader);
 
+/* Keeps the last `unread` bytes of a paused stream's input, and returns their offset. A reader may take megabytes one
+ * message at a time, so the bytes move only once a quarter has been read. */
+size_t frame_trim_backlog(struct buffer *backlog, size_t unread);
+
 static inline void frame_put_head(uint8_t *out, bool compressed, uint32_t length)
 {
     out[0] = compressed;

@@ -188,6 +188,7 @@ struct stream {
     uint8_t metadata_places; /* like http2.metadata_places, for this call */
     struct frame_reader reader;
     struct buffer backlog;  /* bytes received while the stream is paused */
+    size_t backlog_read;    /* bytes at its start that were delivered */
     struct buffer unpacked; /* a decompressed message, or one that waits for admission */
     struct buffer request;  /* the request of a server-streaming call, kept until the client half-closes */
     bool asked;             /* the request of a server-streaming call was received */

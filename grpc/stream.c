@@ -171,7 +171,7 @@ static void on_buffered(struct memory_claim *claim, bool granted)
 /* The received bytes that wait to be read, beyond those that the initial window allows. */
 static size_t excess_bytes(const struct stream *s)
 {
-    size_t unread = s->page != NULL ? http_request_unread(s->page) : s->backlog.len;
+    size_t unread = s->page != NULL ? http_request_unread(s->page) : s->backlog.len - s->backlog_read;
     return unread > HTTP2_STREAM_WINDOW ? unread - HTTP2_STREAM_WINDOW : 0;
 }
 
@@ -209,6 +209,7 @@ void stream_drop_input(struct stream *s)
 {
     buffer_free(&s->reader.body);
     buffer_free(&s->backlog);
+    s->backlog_read = 0;
     buffer_free(&s->request);
     if (s->call.request == NULL) {
         s->call.encoded = (struct bytes){0};
@@ -369,13 +370,17 @@ void stream_resume(struct stream *s)
         return;
     }
     struct buffer backlog = s->backlog;
+    struct bytes unread = bytes_skip(buffer_bytes(&backlog), s->backlog_read);
     s->backlog = (struct buffer){0};
-    struct bytes rest = read_messages(s, buffer_bytes(&backlog));
+    s->backlog_read = 0;
+    struct bytes rest = read_messages(s, unread);
     if (takes_messages(s)) {
-        consume(s, backlog.len - rest.len);
-        buffer_append(&s->backlog, rest.data, rest.len);
+        consume(s, unread.len - rest.len);
+        s->backlog_read = frame_trim_backlog(&backlog, rest.len);
+        s->backlog = backlog;
+    } else {
+        buffer_free(&backlog);
     }
-    buffer_free(&backlog);
     stream_recount(s);
     deliver_end(s);
 }

@@ -111,7 +111,6 @@ static void stream_over(struct client_call *call, uint32_t error_code)
     }
 }
 
-/* A slow reader takes megabytes of backlog one message at a time, so the rest is moved only now and then. */
 static void read_backlog(struct client_call *call)
 {
     struct buffer backlog = call->backlog;
@@ -121,14 +120,8 @@ static void read_backlog(struct client_call *call)
     if (!call->ended) {
         client_wire_consume(call, unread.len - rest.len);
     }
-    call->backlog_read = backlog.len - rest.len;
-    if (call->backlog_read > backlog.len / 4) {
-        call->backlog_read = 0;
-        buffer_append(&call->backlog, rest.data, rest.len);
-        buffer_free(&backlog);
-    } else {
-        call->backlog = backlog;
-    }
+    call->backlog_read = frame_trim_backlog(&backlog, rest.len);
+    call->backlog = backlog;
 }
 
 void client_hold(struct client_call *call, bool hold)

@@ -155,9 +155,28 @@ static void test_gzip_bomb_is_stopped_at_the_limit(void **state)
     free(zeros);
 }
 
+static void test_a_backlog_that_is_read_bytewise_moves_little(void **state)
+{
+    (void)state;
+    enum { LENGTH = 100000 };
+    struct buffer backlog = {0};
+    for (size_t i = 0; i < LENGTH; i++) {
+        buffer_append(&backlog, &(uint8_t){(uint8_t)i}, 1);
+    }
+    size_t at = 0, moved = 0;
+    for (size_t i = 0; i < LENGTH; i++) {
+        assert_int_equal(backlog.data[at], (uint8_t)i);
+        at = frame_trim_backlog(&backlog, LENGTH - i - 1);
+        moved += at == 0 ? backlog.len : 0;
+    }
+    assert_null(backlog.data);
+    assert_in_range(moved, 0, 4 * LENGTH);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_backlog_that_is_read_bytewise_moves_little),
         cmocka_unit_test(test_messages_are_the_same_however_the_bytes_are_cut),
         cmocka_unit_test(test_long_message_is_refused_by_its_prefix_without_memory),
         cmocka_unit_test(test_memory_follows_the_bytes_not_the_prefix),
