@@ -2,7 +2,7 @@
  * index, leases, alarms, members) while the old one keeps serving. The steps run in this order, so that after a
  * crash at any of them the member restarts from the received file:
  *
- *     BUILDING   CORE_INSTALL: build the new backend under a temporary name; the member keeps serving
+ *     BUILDING   CORE_INSTALL: open the new backend, or build it from a bbolt file; the member keeps serving
  *     WAITING    wait for work on the old backend: a partly applied entry, a commit, a checkpoint
  *     RECORDING  CORE_CHECKPOINT: write the .snap file, the WAL snapshot record and the commit index; from here on
  *                the member is at the snapshot's index, even after a crash
