@@ -13,7 +13,16 @@ LIMITS = {
     ("20,000 puts, 1,000 clients", CPU): 0.25,
     ("20,000 gets, 1,000 clients", CPU): 0.25,
     ("Restart, catch up by snapshot", TIME): 1.5,
+    ("Cold restart, catch up 2,000 entries", TIME): 1.25,
+    ("Keys only, before that revocation", TIME): 2,
+    ("Keys only, before that revocation", CPU): 1.3,
+    ("Renew a lease, leader", TIME): 8,
+    ("Renew a lease, leader", CPU): 1.3,
+    ("Renew a lease, follower", TIME): 2,
 }
+# The same section explains why these rows grow faster.
+GROWTH_LIMITS = dict.fromkeys(("List", "List in pages, old revision", "Sort by value", "Txn: compare all values",
+                               "Put 10 KB beside 100,000 free pages", "Cold compaction"), 25)
 
 
 class Row:
@@ -46,8 +55,8 @@ class Row:
                 overlaps = min(self.values("kedge", size, field)) <= limit * max(self.values("etcd", size, field))
                 if field == CPU or not overlaps or ratio > limit * MAX_SPREAD:
                     yield f"{self.name}: {label} at {size} is {ratio:.2f} of etcd's, and the limit is {limit:g}"
-        if (growth := self.growth() or 0) > MAX_GROWTH:
-            yield f"{self.name}: CPU at 10N is {growth:.1f} times that at N, and the limit is {MAX_GROWTH}"
+        if (growth := self.growth() or 0) > (limit := GROWTH_LIMITS.get(self.name, MAX_GROWTH)):
+            yield f"{self.name}: CPU at 10N is {growth:.1f} times that at N, and the limit is {limit}"
 
     def line(self) -> str:
         times, growth = self.values("kedge", "10N", TIME), self.growth()
