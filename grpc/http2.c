@@ -289,7 +289,7 @@ void http2_globals(struct server *server)
     nghttp2_option_set_stream_reset_rate_limit(o, RESET_BURST, RESETS_A_SECOND);
     nghttp2_option_set_max_continuations(o, CONTINUATIONS);
     /* Responses do not use HPACK's dynamic table. That adds about 50 bytes on the wire, but a call touches a quarter
-     * less memory, and with a thousand connections cache misses are the main cost (docs/reference/performance.md). */
+     * less memory, and with a thousand connections cache misses are the main cost. */
     nghttp2_option_set_max_deflate_dynamic_table_size(o, 0);
     nghttp2_option_set_max_outbound_ack(o, OUTBOUND_FRAMES);
     session_limits_lift(o);
