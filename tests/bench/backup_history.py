@@ -48,13 +48,13 @@ def _write_backup(directory: Path, index: int, time_s: int) -> Path:
 
 def write(directory: str, days: int) -> list[str]:
     """Creates the directory if needed and fills it. Returns the arguments with which kedgeutl lists it."""
-    folder = Path(directory)
-    folder.mkdir(parents=True, exist_ok=True)
+    destination = Path(directory)
+    destination.mkdir(parents=True, exist_ok=True)
     index, time_s = 1, START_S
     for _ in range(days * 24):
-        snapshot = _write_backup(folder, index, time_s)
+        snapshot = _write_backup(destination, index, time_s)
         for _ in range(SEGMENTS_PER_BACKUP):
             first, index, time_s = index + 1, index + SEGMENT_ENTRIES, time_s + SEGMENT_S
             name = f"kedge-{CLUSTER}-log-{first:016x}-{index:016x}-2-r{index}-{_stamp(time_s)}-l{LINEAGE}{'-00000000' * 3}.wal.zst"
-            (folder / name).hardlink_to(snapshot)  # faster than a new file, and needs no inode
+            (destination / name).hardlink_to(snapshot)  # faster than a new file, and needs no inode
     return ["backup", "list", directory]
