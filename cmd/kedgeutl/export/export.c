@@ -4,6 +4,7 @@
  * also gets the checkpoint that the older etcd needs (core/member/etcd_version.h). */
 #include "snapshot/export.h"
 #include "base/error.h"
+#include "base/text/shell.h"
 #include "base/version.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/data.h"
@@ -17,6 +18,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -263,7 +265,7 @@ static int make(struct export *e)
     }
     status = status != CLI_OK ? status : copy_history(e);
     status = status != CLI_OK ? status : prepare_log(e);
-    if (status == CLI_OK && !export_files_end(&e->files)) {
+    if (status == CLI_OK && !export_files_end(&e->files, e->snap_dir)) {
         status = cli_fail(CLI_ERROR, "%s", e->files.reason);
     }
     if (status != CLI_OK) {
@@ -297,6 +299,18 @@ static void print_version(const struct etcd_version *version)
     }
 }
 
+/* Packages run kedge and etcd as different users. */
+static void print_owner(const struct export *e)
+{
+    struct stat st;
+    if (geteuid() == 0 && stat(e->files.out, &st) == 0) {
+        fflush(stdout);
+        fprintf(stderr,
+                "The directory's owner has the user ID %u. If etcd runs as another user, run: chown -R USER: %s\n",
+                (unsigned)st.st_uid, shell_quote(&e->call->arena, e->files.out));
+    }
+}
+
 static int run(struct export *e)
 {
     int status = open_backend(e);
@@ -310,6 +324,7 @@ static int run(struct export *e)
                e->files.out, e->log.metadata.node_id, e->log.metadata.cluster_id, backend_count(e->read, BACKEND_KEY),
                e->log.last_index);
         print_version(&e->version);
+        print_owner(e);
     }
     return status;
 }

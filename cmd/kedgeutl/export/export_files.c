@@ -199,7 +199,7 @@ static bool sync_directory(struct export_files *files, const char *path)
     return dir_sync(path) == 0 || export_files_failed(files, "cannot sync", path);
 }
 
-bool export_files_end(struct export_files *files)
+bool export_files_end(struct export_files *files, const char *source)
 {
     static const char *const directories[] = {"member/snap", "member/wal", "member", "."};
     const char *from = files->inside ? join(files, files->part, "member") : files->part;
@@ -209,7 +209,7 @@ bool export_files_end(struct export_files *files)
             return false;
         }
     }
-    if (files->inside && owner_copy(files->out, from) != 0) {
+    if (owner_copy(files->inside ? files->out : source, from) != 0) {
         return export_files_failed(files, "cannot change the owner of", from);
     }
     if (atomic_file_commit(-1, from, to, ATOMIC_FILE_REPLACE) != 0) {

@@ -20,8 +20,9 @@ struct export_files {
 bool export_files_begin(struct export_files *files, struct arena *arena, const char *out);
 /* Copies and syncs all files of a directory that have this suffix. Runs of zeros become holes. */
 bool export_files_copy(struct export_files *files, const char *from, const char *ending, const char *to);
-/* Syncs all directories and renames the result into place. */
-bool export_files_end(struct export_files *files);
+/* Syncs all directories and renames the result into place. If root runs it, the result gets the owner of `out`, or of
+ * `source` if `out` is new. */
+bool export_files_end(struct export_files *files, const char *source);
 /* Removes the partial output. */
 void export_files_abort(struct export_files *files);
 

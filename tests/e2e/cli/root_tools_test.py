@@ -16,6 +16,7 @@ USER = 65534
 def as_root(*arguments):
     result = run(KEDGEUTL, *arguments)
     check_equal(f"{arguments}: {result.errors}", result.status, 0)
+    return result
 
 
 def check_starts(member, after):
@@ -59,3 +60,7 @@ def test_the_member_starts_after_each_tool():
     empty_data_dir(member)
     as_root("export", restored, member.data)
     check_starts(member, "export")
+
+    exported = shutil.move(member.data, member.data + ".exported")
+    assert f"chown -R USER: {member.data}" in as_root("export", exported, member.data).errors
+    check_starts(member, "an export into a new directory")
