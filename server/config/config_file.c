@@ -89,7 +89,7 @@ static const char *wrong_kind(struct arena *arena, const char *path, const struc
                         "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal %s%s%s into Go struct "
                         "field %s of type %s (expected %s)",
                         kind_name(value), number ? " " : "", number ? value->text : "", field_name(arena, path, flag),
-                        type.name, units != NULL ? units : type.right);
+                        type.name, units != NULL ? arena_printf(arena, "%s without quotes", units) : type.right);
 }
 
 /* Returns a scalar's text, or a list's items separated by commas. */
@@ -121,7 +121,7 @@ static const char *refused(struct arena *arena, const struct flag_info *flag, co
         return wrong_kind(arena, path, flag, value);
     }
     const char *units = units_expected(flag);
-    return units != NULL ? arena_printf(arena, "%s: parse error: expected %s", path, units)
+    return units != NULL ? arena_printf(arena, "%s: parse error: expected %s without quotes", path, units)
                          : arena_printf(arena, "%s: %s", path, error);
 }
 

@@ -1,6 +1,7 @@
 /* Parses a flag's value and stores it in the config. */
 #include "base/text/gotext.h"
 #include "server/config/flags.h"
+#include "server/config/units.h"
 #include <stdlib.h>
 
 const char FLAG_UNSUPPORTED[] = "not supported by kedge yet";
@@ -121,6 +122,17 @@ static const char *parse_urls(struct arena *arena, const char *text, struct url_
                : arena_printf(arena, "%s: a URL needs a scheme such as http://", error);
 }
 
+static const char *parse_integer(struct arena *arena, const struct flag_info *flag, const char *text, struct value *out)
+{
+    const char *converted = units_convert(arena, flag, text), *units = units_expected(flag);
+    text = converted != NULL ? converted : text;
+    if (flag->type == FLAG_INT) {
+        return shorten(arena, gotext_int(arena, text, 0, 64, &out->number), units != NULL ? units : "an integer");
+    }
+    return shorten(arena, gotext_uint(arena, text, 0, 64, &out->natural),
+                   units != NULL ? units : "a non-negative integer");
+}
+
 static const char *parse_value(struct arena *arena, const struct flag_info *flag, const char *text, struct value *out)
 {
     *out = (struct value){.text = arena_printf(arena, "%s", text)};
@@ -128,9 +140,8 @@ static const char *parse_value(struct arena *arena, const struct flag_info *flag
     case FLAG_BOOL:
         return shorten(arena, gotext_bool(arena, text, &out->truth), "true or false");
     case FLAG_INT:
-        return shorten(arena, gotext_int(arena, text, 0, 64, &out->number), "an integer");
     case FLAG_UINT:
-        return shorten(arena, gotext_uint(arena, text, 0, 64, &out->natural), "a non-negative integer");
+        return parse_integer(arena, flag, text, out);
     case FLAG_UINT32:
         return gotext_uint(arena, text, 0, 32, &out->natural);
     case FLAG_DURATION:

@@ -5,7 +5,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 
-#define SIZE "a size such as 8GiB or 500MB, or a number of bytes without quotes"
+#define SIZE "a size such as 8GiB or 500MB, or a number of bytes"
 
 /* The integer flags that measure something. */
 static const struct quantity {
@@ -18,10 +18,10 @@ static const struct quantity {
     {"max-request-bytes", false, 1, SIZE},
     {"backend-map-bytes", false, 1, SIZE},
     {"backend-check-first-bytes", false, 1, SIZE},
-    {"bootstrap-defrag-threshold-megabytes", false, 1 << 20, "whole MiB: 1GiB, 100MiB, or 100 without quotes"},
-    {"heartbeat-interval", true, 1000000, "whole milliseconds: 100ms, or 100 without quotes"},
-    {"election-timeout", true, 1000000, "whole milliseconds: 1s, 1000ms, or 1000 without quotes"},
-    {"auth-token-ttl", true, 1000000000, "whole seconds: 5m, 300s, or 300 without quotes"},
+    {"bootstrap-defrag-threshold-megabytes", false, 1 << 20, "whole MiB: 1GiB, 100MiB, or 100"},
+    {"heartbeat-interval", true, 1000000, "whole milliseconds: 100ms, or 100"},
+    {"election-timeout", true, 1000000, "whole milliseconds: 1s, 1000ms, or 1000"},
+    {"auth-token-ttl", true, 1000000000, "whole seconds: 5m, 300s, or 300"},
 };
 
 static const struct quantity *quantity_of(const struct flag_info *flag)
@@ -37,7 +37,7 @@ static const struct quantity *quantity_of(const struct flag_info *flag)
 const char *units_expected(const struct flag_info *flag)
 {
     if (flag->type == FLAG_DURATION) {
-        return "a duration such as 500ms, 30s or 1h30m, or a whole number of nanoseconds without quotes";
+        return "a duration such as 500ms, 30s or 1h30m, or a whole number of nanoseconds";
     }
     const struct quantity *quantity = quantity_of(flag);
     return quantity == NULL ? NULL : quantity->expected;

@@ -33,6 +33,14 @@ static void fail(struct parsing *p, const char *problem)
     }
 }
 
+/* Schedules start with characters that YAML reserves. */
+static bool lacks_quotes(const yaml_parser_t *parser)
+{
+    const char *context = parser->context == NULL ? "" : parser->context;
+    return strcmp(context, "while scanning an alias") == 0 ||
+           (strcmp(context, "while scanning for the next token") == 0 && *parser->buffer.pointer != '\t');
+}
+
 static const char *parser_error(struct arena *arena, const yaml_parser_t *parser)
 {
     const char *problem = parser->problem == NULL ? "unknown problem parsing YAML content" : parser->problem;
@@ -40,6 +48,10 @@ static const char *parser_error(struct arena *arena, const yaml_parser_t *parser
     if (parser->error == YAML_READER_ERROR) {
         return arena_printf(arena, ERROR_PREFIX "%s (at byte %zu; save the file as UTF-8)", problem,
                             parser->problem_offset);
+    }
+    if (parser->error == YAML_SCANNER_ERROR && lacks_quotes(parser)) {
+        problem =
+            arena_printf(arena, "%s (put a value that starts with @, *, %% or ` in quotes, as in \"@daily\")", problem);
     }
     if (line == 0) {
         return arena_printf(arena, ERROR_PREFIX "%s", problem);

@@ -295,6 +295,25 @@ static void test_sizes_and_durations_can_have_units(void **state)
     assert_int_equal(config.defrag_threshold_mb, 2048);
 }
 
+static void test_flags_and_variables_take_the_same_units(void **state)
+{
+    (void)state;
+    expect((struct row){.flag = "--quota-backend-bytes=8GiB", .variable = "ETCD_ELECTION_TIMEOUT=2.5s"}, CONFIG_SERVE);
+    assert_int_equal(config.quota_backend_bytes, INT64_C(8) << 30);
+    assert_int_equal(config.election_timeout_ms, 2500);
+    expect((struct row){.flag = "--max-request-bytes=0x1B"}, CONFIG_SERVE);
+    assert_int_equal(config.max_request_bytes, 27);
+    expect((struct row){.flag = "--quota-backend-bytes=8gb", .says = "a size such as 8GiB"}, 2);
+    expect((struct row){.variable = "ETCD_HEARTBEAT_INTERVAL=1500us", .says = "whole milliseconds"}, 1);
+}
+
+static void test_an_unquoted_schedule_gets_advice(void **state)
+{
+    (void)state;
+    expect((struct row){.file = "name: a\nbackup-schedule: @daily\n", .says = "in quotes"}, 1);
+    expect((struct row){.file = "name: a\nbackup-schedule: */5 * * * *\n", .says = "in quotes"}, 1);
+}
+
 static void test_a_unit_that_is_unclear_or_does_not_fit_is_refused(void **state)
 {
     (void)state;
@@ -414,6 +433,8 @@ int main(void)
         cmocka_unit_test(test_a_security_setting_without_effect_is_refused),
         cmocka_unit_test(test_an_ignored_setting_that_weakens_nothing_starts),
         cmocka_unit_test(test_sizes_and_durations_can_have_units),
+        cmocka_unit_test(test_flags_and_variables_take_the_same_units),
+        cmocka_unit_test(test_an_unquoted_schedule_gets_advice),
         cmocka_unit_test(test_a_unit_that_is_unclear_or_does_not_fit_is_refused),
         cmocka_unit_test(test_every_flag_for_a_size_or_a_time_takes_units),
         cmocka_unit_test(test_a_misspelled_key_or_variable_gets_a_suggestion),
