@@ -70,7 +70,7 @@ static const struct cli_command commands[] = {
      commands_cluster_recover_about, commands_cluster_recover_flags, false, false, false, commands_cluster_recover},
     {"restore", UTILITY, "[<source>]", "Restore the cluster of this host's member from a backup",
      commands_cluster_restore_about, commands_cluster_restore_flags, false, false, false, commands_cluster_restore},
-    {"snapshot", UTILITY, "", "Backups", NULL, NULL, false, false, false, NULL},
+    {"snapshot", UTILITY, "", "Inspect and restore snapshot files", NULL, NULL, false, false, false, NULL},
     {"snapshot restore", NULL, "<filename> --data-dir {output dir} [options]",
      "Restore a snapshot or backup to a new data directory", commands_restore_about, commands_restore_flags, false,
      false, false, commands_snapshot_restore},

@@ -9,8 +9,10 @@
 #include "cmd/common/printable.h"
 #include "cmd/kedgectl/verbs.h"
 #include "grpc/backup.pb-c.h"
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define BACKUP_LIST "/kedgepb.Backup/List"
 #define BACKUP_NOW "/kedgepb.Backup/Now"
@@ -47,11 +49,23 @@ static void note_row(struct table *table, const Kedgepb__BackupNote *note)
     row[10] = moment(table->arena, note->log_time);
 }
 
+/* Only for a person, and on stderr, because programs parse the rows. */
+static void print_headings(const struct table *table)
+{
+    for (size_t i = 0; i < table->columns && table->rows > 0 && isatty(STDOUT_FILENO); i++) {
+        for (const char *c = table->headings[i]; *c != '\0'; c++) {
+            fputc(toupper((unsigned char)*c), stderr);
+        }
+        fputs(i + 1 < table->columns ? ", " : "\n", stderr);
+    }
+}
+
 static void print_rows(struct printer *p, const struct table *table)
 {
     if (p->format == PRINT_TABLE) {
         table_print(table, &p->out);
     } else {
+        print_headings(table);
         table_print_plain(table, &p->out);
     }
 }

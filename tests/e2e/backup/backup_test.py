@@ -8,8 +8,9 @@ import pytest
 
 from harness import filler
 from harness.clients.metrics_page import metric
+from harness.clients.terminal import Terminal
 from harness.member import Member
-from harness.programs import kedgectl, kedgeutl
+from harness.programs import KEDGECTL, kedgectl, kedgeutl
 from harness.subjects.backup import backups, check_file, put_some, refused_start
 from harness.subjects.bucket_errors import now
 from harness.subjects.lineages import corrupt
@@ -41,6 +42,7 @@ def test_now_list_and_verify(site):
     expect("now, json", code == 0 and json.loads(out)["backup"]["revision"] == 3, out + errors)
     code, out, _ = kedgectl("backup", "list", "-w", "json", endpoints=member.endpoint)
     expect("list", code == 0 and [b["revision"] for b in json.loads(out)["backups"]] == [3, 2], out)
+    Terminal(KEDGECTL, "backup", "list", f"--endpoints={member.endpoint}").expect("NAME, TIME, REVISION, HASH")
     for form in ("simple", "fields", "table"):
         for verb in (["list"], ["status"], ["verify"]):
             code, out, errors = kedgectl("backup", *verb, "-w", form, endpoints=member.endpoint)
