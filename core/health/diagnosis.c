@@ -17,6 +17,7 @@ struct diagnosis diagnose(struct arena *arena, const struct diagnosis_member *me
     check_performance(&report);
     check_backups(&report);
     check_hosts(&report);
+    check_settings(&report);
     return report_summarize(&report);
 }
 

@@ -56,6 +56,7 @@
     X(SCRUB_FAILED, "scrub-failed", WARNING, "corrupt-files-and-repairs")                                              \
     X(LEADER_UNSTABLE, "leader-unstable", WARNING, "unstable-leader")                                                  \
     X(CLOCK_SKEW, "clock-skew", WARNING, "clock-skew")                                                                 \
+    X(SETTINGS_DIFFER, "settings-differ", WARNING, "settings-differ")                                                  \
     X(MIGRATION, "migration-in-progress", WARNING, "migration-or-upgrade-in-progress")                                 \
     X(UPGRADE, "upgrade-in-progress", WARNING, "migration-or-upgrade-in-progress")
 

@@ -40,15 +40,20 @@ Kedgepb__Finding *report_finding(struct report *report, enum finding_kind kind, 
     return finding;
 }
 
-void report_transition(struct report *report, const char *sentence)
+void report_aside(struct report *report, const char *sentence)
 {
     append(report->view->arena, &report->notes, sentence);
+}
+
+void report_transition(struct report *report, const char *sentence)
+{
+    report_aside(report, sentence);
     report->transition = report->transition == NULL ? sentence : report->transition;
 }
 
 void report_remark(struct report *report, const char *clause, const char *sentence)
 {
-    append(report->view->arena, &report->notes, sentence);
+    report_aside(report, sentence);
     report->remarks = view_printf(report->view, "%s; %s", report->remarks, clause);
 }
 

@@ -27,6 +27,8 @@ Kedgepb__Finding *report_finding(struct report *report, enum finding_kind kind, 
                                  const char *sentence, const char *next);
 /* A planned or brief state, such as a restart. It is no finding, but the cluster is not healthy until it ends. */
 void report_transition(struct report *report, const char *sentence);
+/* A fact that leaves the summary as it is. */
+void report_aside(struct report *report, const char *sentence);
 /* A fact about a cluster that may well be healthy. `clause` continues the sentence "Healthy; ". */
 void report_remark(struct report *report, const char *clause, const char *sentence);
 
@@ -47,5 +49,6 @@ void check_space(struct report *report);
 void check_performance(struct report *report);
 void check_backups(struct report *report);
 void check_hosts(struct report *report);
+void check_settings(struct report *report);
 
 #endif

@@ -509,11 +509,22 @@ static void hide_clients(Kedgepb__Vitals *copy, const Kedgepb__Vitals *report, s
     }
 }
 
+static void hide_settings(Kedgepb__Vitals *copy, const Kedgepb__Vitals *report, struct arena *arena)
+{
+    copy->settings = arena_alloc(arena, (report->n_settings + 1) * sizeof(Kedgepb__Setting *));
+    for (size_t i = 0; i < report->n_settings; i++) {
+        Kedgepb__Setting *setting = copy->settings[i] = arena_alloc(arena, sizeof *setting);
+        *setting = *report->settings[i];
+        setting->value = setting->has_names ? (char *)(uintptr_t)protobuf_c_empty_string : setting->value;
+    }
+}
+
 Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *report, struct arena *arena)
 {
     Kedgepb__Vitals *copy = arena_alloc(arena, sizeof *copy);
     *copy = *report;
     hide_clients(copy, report, arena);
+    hide_settings(copy, report, arena);
     if (report->flood != NULL) {
         copy->flood = arena_alloc(arena, sizeof *copy->flood);
         *copy->flood = *report->flood;

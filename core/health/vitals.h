@@ -89,7 +89,7 @@ void vitals_add_event(struct vitals *vitals, const char *format, ...) __attribut
 Kedgepb__Vitals *vitals_report(const struct vitals *vitals, struct arena *arena);
 /* Only the field `flood` of those. */
 Kedgepb__Flood *vitals_flood(const struct vitals *vitals, struct arena *arena);
-/* A shallow copy that names no key and no client, and reveals nothing about the backup destination. */
+/* A shallow copy that names no key, no client and no backup destination. */
 Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *report, struct arena *arena);
 
 #endif

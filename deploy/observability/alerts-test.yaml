@@ -681,6 +681,29 @@ tests:
               runbook_url: http://localhost:2379/status/troubleshooting#disk-almost-full
               summary: 'a is running out of disk space: 100MB are free'
 
+  - name: a lasting difference in a setting, a rolling change, a harmless difference, a removed member and another cluster
+    interval: 1m
+    input_series:
+      - {series: 'kedge_setting_hash{job="kedge", instance="a", agree="should", setting="backup-dir"}', values: '1x40'}
+      - {series: 'kedge_setting_hash{job="kedge", instance="b", agree="must", setting="backup-dir"}', values: '2x40'}
+      - {series: 'kedge_setting_hash{job="kedge", instance="a", agree="must", setting="max-txn-ops"}', values: '2x40'}
+      - {series: 'kedge_setting_hash{job="kedge", instance="b", agree="must", setting="max-txn-ops"}', values: '1x25 2x15'}
+      - {series: 'kedge_setting_hash{job="kedge", instance="a", agree="should", setting="self-heal"}', values: '1x40'}
+      - {series: 'kedge_setting_hash{job="kedge", instance="b", agree="should", setting="self-heal"}', values: '2x40'}
+      - {series: 'kedge_setting_hash{job="kedge", instance="a", agree="must", setting="pre-vote"}', values: '1x40'}
+      - {series: 'kedge_setting_hash{job="kedge", instance="c", agree="must", setting="pre-vote"}', values: '2x10 stale'}
+      - {series: 'kedge_setting_hash{job="events", instance="d", agree="must", setting="pre-vote"}', values: '2x40'}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: SettingsDiffer, exp_alerts: []}
+      - eval_time: 35m
+        alertname: SettingsDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kedge, setting: backup-dir}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#settings-differ
+              summary: the setting backup-dir differs between the members of kedge
+              description: "`kedgectl status` shows each member's value."
+
   - name: a flood of large objects
     interval: 1m
     input_series:

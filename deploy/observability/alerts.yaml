@@ -151,6 +151,17 @@ groups:
         annotations:
           runbook_url: http://localhost:2379/status/troubleshooting#no-leader
           summary: writes on {{ $labels.instance }} are failing because they do not reach a quorum in time
+      # The delay leaves time for a rolling change.
+      - alert: SettingsDiffer
+        expr: >-
+          min by (job, setting) (kedge_setting_hash) != max by (job, setting) (kedge_setting_hash)
+          and on (job, setting) kedge_setting_hash{agree="must"}
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#settings-differ
+          summary: the setting {{ $labels.setting }} differs between the members of {{ $labels.job }}
+          description: "`kedgectl status` shows each member's value."
       - alert: CertificateEnds
         expr: kedge_certificate_days_left < 14
         labels: {severity: warning}

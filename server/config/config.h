@@ -169,6 +169,15 @@ bool config_load_for_check(struct config *c, int argc, char **argv, char **env);
 /* Validates the syntax of --backup-dir and --backup-credentials. Returns NULL or the error. */
 const char *config_check_backup_destination(struct config *c);
 
+/* Which of the member's URLs for clients, or for peers, require a certificate. */
+enum config_mutual_tls {
+    MUTUAL_TLS_NONE,
+    MUTUAL_TLS_SOME, /* other hosts can also reach an http URL */
+    MUTUAL_TLS_ALL,
+};
+/* tls is &c->client_tls or &c->peer_tls. */
+enum config_mutual_tls config_mutual_tls(const struct config *c, const struct config_tls *tls);
+
 /* --- the initial cluster: used only by a member without data ------------------------------------------------------ */
 
 /* Parses --initial-cluster into initial_members; config_load calls it. Returns NULL or the error. */

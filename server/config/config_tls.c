@@ -118,6 +118,17 @@ static const char *exposed_url(const struct url_list *urls)
     return NULL;
 }
 
+enum config_mutual_tls config_mutual_tls(const struct config *c, const struct config_tls *tls)
+{
+    const struct url_list *urls = tls == &c->peer_tls ? &c->listen_peer_urls : &c->listen_client_urls;
+    const struct url_list *http = tls == &c->peer_tls ? urls : &c->listen_client_http_urls;
+    if ((!tls->cert_auth && *tls->trusted_ca_file == '\0') || (!uses_tls(urls) && !uses_tls(http))) {
+        return MUTUAL_TLS_NONE;
+    }
+    bool open_gateway = c->enable_grpc_gateway && exposed_url(http) != NULL;
+    return exposed_url(urls) != NULL || open_gateway ? MUTUAL_TLS_SOME : MUTUAL_TLS_ALL;
+}
+
 /* Returns a flag that restricts which certificates are accepted, or NULL. */
 static const char *restriction(const struct config_tls *tls, bool peer)
 {

@@ -66,7 +66,13 @@ static const char *const no_keys[] = {"config-file",        "version",     "disc
 
 #define CLIENT_ALLOWED_CN "client-transport-security.allowed-cn"
 const struct flag_info file_keys_client_allowed_cn = {
-    "allowed-cn", FLAG_STRINGS, FLAG_WORKS, "", NULL, offsetof(struct config, client_tls.allowed_cn), NULL, NULL};
+    .name = "allowed-cn",
+    .type = FLAG_STRINGS,
+    .state = FLAG_WORKS,
+    .preset = "",
+    .field = offsetof(struct config, client_tls.allowed_cn),
+    .agreement = FLAG_MUST_AGREE,
+};
 
 const char *file_keys_section(const char *path)
 {

@@ -30,6 +30,13 @@ enum flag_state {
     FLAG_OWN,       /* kedge only; its environment variable starts with KEDGE_ */
 };
 
+/* Whether the members of a cluster need the same value (server/report/shared_settings.h). */
+enum flag_agreement {
+    FLAG_MAY_DIFFER,
+    FLAG_SHOULD_AGREE, /* a difference is probably a mistake, but harmless */
+    FLAG_MUST_AGREE,   /* a difference can fail requests, lose data or weaken security */
+};
+
 struct flag_info {
     const char *name;
     enum flag_type type;
@@ -39,6 +46,7 @@ struct flag_info {
     size_t field;        /* offset in struct config; FLAG_NO_FIELD where nothing is stored */
     const char *section; /* heading in the usage text; NULL = not shown */
     const char *help;
+    enum flag_agreement agreement;
 };
 #define FLAG_NO_FIELD ((size_t)-1)
 

@@ -20,9 +20,11 @@ static void print_flag(struct buffer *out, const struct flag_info *flag)
         [FLAG_GATES] = "Name=bool",
         [FLAG_IGNORED] = "ignored",
     };
+    static const char *const agreements[] = {
+        [FLAG_MAY_DIFFER] = "", [FLAG_SHOULD_AGREE] = "should", [FLAG_MUST_AGREE] = "must"};
     const char *quote = *flag->preset == '\0' ? "" : "`";
-    buffer_printf(out, "| `--%s` | %s | %s%s%s | %s |\n", flag->name, types[flag->type], quote, flag->preset, quote,
-                  flag->help);
+    buffer_printf(out, "| `--%s` | %s | %s%s%s | %s | %s |\n", flag->name, types[flag->type], quote, flag->preset,
+                  quote, agreements[flag->agreement], flag->help);
 }
 
 static void print_sections(struct buffer *out)
@@ -37,8 +39,8 @@ static void print_sections(struct buffer *out)
             section = flag->section;
             buffer_printf(out,
                           "\n## %s\n\n"
-                          "| flag | type | default | description |\n"
-                          "|---|---|---|---|\n",
+                          "| flag | type | default | agree | description |\n"
+                          "|---|---|---|---|---|\n",
                           section);
         }
         print_flag(out, flag);
@@ -181,7 +183,8 @@ void flags_print_markdown(struct buffer *out)
              "carriage return, spaces or\n"
              "quotes around a value and logs a warning. They typically come from files edited on Windows or from "
              "Docker's `--env-file`.\n"
-             "This page is generated from the flag table (run the unit test `config_test` with `UPDATE_DOCS=1`).\n");
+             "This page is generated from the flag table (run the unit test `config_test` with `UPDATE_DOCS=1`).\n\n"
+             "The column \"agree\" marks the settings that [members compare](findings.md#settings-that-must-agree).\n");
     print_sections(out);
     print_gates(out);
     print_file(out);

@@ -40,7 +40,7 @@ static const struct old_flag {
 #define NO_V2_API "kedge has no v2 API; move its clients to the v3 API and remove this setting"
 #define REMOVED(name, type, harmless, lack)                                                                            \
     {                                                                                                                  \
-        name, type, FLAG_MUTE, harmless, NULL, FLAG_NO_FIELD, NULL, lack                                               \
+        name, type, FLAG_MUTE, harmless, NULL, FLAG_NO_FIELD, NULL, lack, FLAG_MAY_DIFFER                              \
     }
 
 /* If a flag has a help text, only its default value is harmless, and the text says why. */

@@ -2,6 +2,7 @@
 #include "server/report/host_facts.h"
 
 #include "core/health/flood.h"
+#include "server/report/shared_settings.h"
 
 /* The transport has no entry for a member whose URLs it cannot use. */
 static bool lacks_tls_for(const struct peers *peers, uint64_t id)
@@ -36,6 +37,16 @@ static void explain_link(const struct peers *peers, Kedgepb__Link *link, struct 
     }
 }
 
+static struct shared_settings settings_of(const struct host_facts *facts)
+{
+    const struct member *member = facts->peers->member;
+    return (struct shared_settings){.config = member->config,
+                                    .signer = member->signer,
+                                    .client_tls = facts->trust.contexts[TRUST_CLIENTS],
+                                    .peer_tls = facts->trust.contexts[TRUST_FROM_PEERS],
+                                    .auth_enabled = kv_auth(core_kv(facts->vitals->core))->enabled};
+}
+
 static void complete(struct vitals_host *host, Kedgepb__Vitals *vitals, struct arena *arena)
 {
     struct host_facts *facts = container_of(host, struct host_facts, host);
@@ -49,6 +60,7 @@ static void complete(struct vitals_host *host, Kedgepb__Vitals *vitals, struct a
     trust_report(&facts->trust, vitals, arena);
     refusals_report(facts->refusals, loop_now_ms(facts->peers->member->loop), vitals, arena);
     disk_space_report(&facts->disks, vitals, arena);
+    shared_settings_report(settings_of(facts), vitals, arena);
     if (facts->audit->broken != NULL) {
         vitals->audit_error = arena_printf(arena, "%s", facts->audit->broken);
     }
@@ -67,6 +79,7 @@ static void print_metrics(struct metrics_source *source, struct buffer *out)
     const Kedgepb__Flood *flood = vitals_flood(facts->vitals, &arena);
     refusals_metrics(facts->refusals, out);
     disk_space_metrics(&facts->disks, out);
+    shared_settings_metrics(settings_of(facts), out);
     metrics_gauge(out, "kedge_quota_flood_seconds_left",
                   "During a flood of writes, the time until the database reaches its quota; otherwise 0.",
                   flood_kind_of(flood, kv.size_bytes, kv.quota_bytes) == FLOOD_NONE ? 0 : (double)flood->full_in_s);

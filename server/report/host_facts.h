@@ -1,6 +1,6 @@
 /* Completes a member's health stats with what only the server knows: its certificates, its backups, its free disk
- * space, which clients it refuses, whether its audit log blocks changes, why its peers cannot be reached, and the
- * cluster's name.
+ * space, which clients it refuses, whether its audit log blocks changes, why its peers cannot be reached, its
+ * settings, and the cluster's name.
  *
  * Thread: the event loop. */
 #ifndef SERVER_REPORT_HOST_FACTS_H
@@ -24,7 +24,7 @@ struct host_facts {
     const struct refusals *refusals;
     struct trust trust;
     struct disk_space disks;
-    struct metrics_source metrics; /* of refused clients, disk space and floods */
+    struct metrics_source metrics; /* of refused clients, disk space, settings and floods */
 };
 
 /* Call after peers_start, backup_start and cert_expiry_start. */

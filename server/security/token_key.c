@@ -39,11 +39,17 @@ struct token_key {
     EVP_PKEY *pair; /* NULL for HS */
     struct buffer secret;
     bool can_sign;
+    char fingerprint[17];
 };
 
 const char *token_key_method(const struct token_key *key)
 {
     return key->method->name;
+}
+
+const char *token_key_fingerprint(const struct token_key *key)
+{
+    return key->fingerprint;
 }
 
 bool token_key_can_sign(const struct token_key *key)
@@ -180,6 +186,18 @@ static const struct method *find(const char *name)
     return NULL;
 }
 
+static void take_fingerprint(struct token_key *key)
+{
+    uint8_t *der = NULL, digest[EVP_MAX_MD_SIZE];
+    int len = i2d_PUBKEY(key->pair, &der);
+    if (len > 0 && EVP_Digest(der, (size_t)len, digest, NULL, EVP_sha256(), NULL) == 1) {
+        for (size_t i = 0; i < sizeof key->fingerprint / 2; i++) {
+            snprintf(key->fingerprint + 2 * i, 3, "%02x", digest[i]);
+        }
+    }
+    OPENSSL_free(der);
+}
+
 struct token_key *token_key_open(const char *method, const char *public_file, const char *private_file,
                                  struct arena *arena, const char **reason)
 {
@@ -202,6 +220,9 @@ struct token_key *token_key_open(const char *method, const char *public_file, co
     if (*reason != NULL) {
         token_key_free(key);
         return NULL;
+    }
+    if (key->pair != NULL) {
+        take_fingerprint(key);
     }
     return key;
 }

@@ -15,6 +15,8 @@ struct token_key *token_key_open(const char *method, const char *public_file, co
 void token_key_free(struct token_key *key); /* NULL is allowed */
 
 const char *token_key_method(const struct token_key *key);
+/* The start of the public key's SHA-256, in hexadecimal. "" for HS: any hash of a secret would help to guess it. */
+const char *token_key_fingerprint(const struct token_key *key);
 /* These two run on any thread. */
 bool token_key_can_sign(const struct token_key *key);
 /* Appends the signature of the text. */

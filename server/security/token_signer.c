@@ -289,6 +289,17 @@ const char *token_signer_open(const char *option, struct arena *arena, struct au
     return NULL;
 }
 
+const char *token_signer_describe(const struct auth_signer *face, struct arena *arena)
+{
+    if (face == NULL || of(face)->key == NULL) {
+        return face == NULL ? "simple" : "none";
+    }
+    const struct token_key *key = of(face)->key;
+    const char *fingerprint = token_key_fingerprint(key);
+    return arena_printf(arena, "jwt (%s%s%s%s)", token_key_method(key), *fingerprint == '\0' ? "" : ", public key ",
+                        fingerprint, token_key_can_sign(key) ? "" : ", no private key");
+}
+
 void token_signer_free(struct auth_signer *face)
 {
     if (face == NULL) {

@@ -11,6 +11,8 @@
 
 /* Sets *out, which is NULL for "simple"; free it with token_signer_free. Returns NULL, or an error in the arena. */
 const char *token_signer_open(const char *option, struct arena *arena, struct auth_signer **out);
+/* Says which tokens the member issues and accepts, without any secret. face may be NULL. */
+const char *token_signer_describe(const struct auth_signer *face, struct arena *arena);
 void token_signer_free(struct auth_signer *face); /* NULL is allowed */
 
 #endif

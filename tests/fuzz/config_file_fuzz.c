@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "server/config/ignored.h"
+#include "server/report/shared_settings.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -15,6 +16,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     error = error != NULL ? error : ignored_check(&config, &given);
     CHECK(error == NULL || *error != '\0');
     CHECK(config.arena.total < (size_t)64 << 20);
+    if (error == NULL && config_check_backup_destination(&config) == NULL) {
+        Kedgepb__Vitals vitals = KEDGEPB__VITALS__INIT;
+        shared_settings_report((struct shared_settings){.config = &config}, &vitals, &config.arena);
+    }
     arena_free(&config.arena);
     return 0;
 }

@@ -68,6 +68,19 @@ static void configure_other_peer_url(size_t index)
     m[index].vitals.history = &history;
 }
 
+static void configure(size_t index, char *value, bool must_agree)
+{
+    Kedgepb__Vitals *v = &m[index].vitals;
+    v->settings = arena_alloc(&arena, sizeof(Kedgepb__Setting *));
+    v->n_settings = 1;
+    Kedgepb__Setting *setting = v->settings[0] = vitals_new(&arena, Setting, setting);
+    setting->name = "backup-dir";
+    setting->value = value;
+    setting->hash = (uint8_t)value[1];
+    setting->must_agree = must_agree;
+    setting->has_names = true;
+}
+
 static void set_up_member(size_t index)
 {
     struct member *member = &m[index];
@@ -477,6 +490,11 @@ static const char *cause_others(enum finding_kind kind)
     case FINDING_CLOCK_SKEW:
         members[A].clock_ahead_ms = -9000;
         return "warning/a The clock of a is 9 s behind";
+    case FINDING_SETTINGS_DIFFER:
+        configure(A, "/x", false);
+        configure(B, "/y", true);
+        configure(C, "/x", false);
+        return "warning/b The setting backup-dir differs: /x on a and c; /y on b.";
     case FINDING_MIGRATION:
         kedgepb__vitals__init(&m[C].vitals);
         return "warning/c c runs etcd, and a and b run kedge";
@@ -866,6 +884,32 @@ static void test_a_safe_stop_needs_a_new_entry_on_a_quorum(void **state)
     assert_false(gate_safe_to_stop(&arena, members, count, FIRST_ID + B, entry).open);
 }
 
+static void differ(bool must_agree)
+{
+    configure(B, "/x", must_agree);
+    configure(C, "/y", must_agree);
+}
+
+static void test_only_reported_settings_are_compared_and_they_close_no_gate(void **state)
+{
+    (void)state;
+    differ(true);
+    expect("settings-differ/warning/bc", "differs: /x on b; /y on c.");
+    differ(true);
+    expect_gates(true, A, true, "b and c would remain");
+    differ(false);
+    assert_int_equal(diagnose(&arena, members, count).note_count, 1);
+    expect("", "Healthy.");
+    differ(true);
+    lose(C, CAUSE(NOT_LISTENING));
+    expect("member-down/warning/c", "c ");
+    differ(true);
+    configure(A, "/x", true);
+    members[A].vitals = vitals_without_names(&m[A].vitals, &arena);
+    members[C].vitals = vitals_without_names(&m[C].vitals, &arena);
+    expect("settings-differ/warning/c", "differs: /x on a and b; another value on c.");
+}
+
 static void test_gates(void **state)
 {
     (void)state;
@@ -943,6 +987,7 @@ int main(void)
         cmocka_unit_test_setup(test_an_archive_without_regular_backups_is_a_warning, set_up),
         cmocka_unit_test_setup(test_a_restricted_viewer_sees_the_finding_without_the_bucket, set_up),
         cmocka_unit_test_setup(test_gates, set_up),
+        cmocka_unit_test_setup(test_only_reported_settings_are_compared_and_they_close_no_gate, set_up),
         cmocka_unit_test_setup(test_a_safe_stop_needs_a_new_entry_on_a_quorum, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, tear_down);
