@@ -345,6 +345,7 @@ static void open_client_ports(struct serving *serving)
     host_facts_start(&serving->facts, &serving->status.vitals, &serving->peers, &serving->backup, &serving->expiry,
                      &serving->certificates, &serving->audit.audit);
     metrics_endpoint_add(&serving->metrics, &serving->facts.metrics);
+    client_expiry_start(&serving->facts.clients, &serving->certificates, &serving->metrics);
     offer_metrics(serving);
     bool apart = config->listen_client_http_urls.count > 0;
     serve_listen_to_clients(serving, &config->listen_client_urls, apart ? SERVER_GRPC_ONLY : SERVER_BOTH);

@@ -53,6 +53,7 @@
     X(ARCHIVE_LAGGING, "wal-archive-lagging", WARNING, "wal-archive-behind")                                           \
     X(CERTIFICATE_RELOAD, "certificate-reload-failed", WARNING, "certificates-not-reloaded")                           \
     X(CERTIFICATE_EXPIRING, "certificate-expiring", WARNING, "expired-certificate")                                    \
+    X(CLIENT_CERTIFICATE, "client-certificate-expiring", WARNING, "client-certificate-expiring")                       \
     X(SCRUB_FAILED, "scrub-failed", WARNING, "corrupt-files-and-repairs")                                              \
     X(LEADER_UNSTABLE, "leader-unstable", WARNING, "unstable-leader")                                                  \
     X(CLOCK_SKEW, "clock-skew", WARNING, "clock-skew")                                                                 \

@@ -507,6 +507,12 @@ static void hide_clients(Kedgepb__Vitals *copy, const Kedgepb__Vitals *report, s
         *user = *report->old_ca_users[i];
         user->host = user->common_name = none;
     }
+    copy->expiring_clients = arena_alloc(arena, (report->n_expiring_clients + 1) * sizeof(Kedgepb__ExpiringClient *));
+    for (size_t i = 0; i < report->n_expiring_clients; i++) {
+        Kedgepb__ExpiringClient *client = copy->expiring_clients[i] = arena_alloc(arena, sizeof *client);
+        *client = *report->expiring_clients[i];
+        client->host = client->common_name = none;
+    }
 }
 
 static void hide_settings(Kedgepb__Vitals *copy, const Kedgepb__Vitals *report, struct arena *arena)

@@ -130,6 +130,31 @@ tests:
               runbook_url: http://localhost:2379/status/troubleshooting#no-leader
               summary: writes on a are failing because they do not reach a quorum in time
 
+  - name: a client's certificate fires once for all members, also without its name, until it is renewed
+    interval: 1m
+    input_series:
+      - {series: 'kedge_client_certificate_days_left{job="kedge", instance="a", client="api", address="10.0.0.9"}', values: '20 13 stale'}
+      - {series: 'kedge_client_certificate_days_left{job="kedge", instance="b", client="api", address="10.0.0.9"}', values: '20 13 stale'}
+      - {series: 'kedge_client_certificate_min_days_left{job="kedge", instance="a"}', values: '20 13 stale'}
+      - {series: 'kedge_client_certificate_min_days_left{job="kedge", instance="b"}', values: '20 13 stale'}
+      - {series: 'kedge_client_certificate_min_days_left{job="not-root", instance="a"}', values: '_ -1 stale'}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: ClientCertificateEnds, exp_alerts: []}
+      - eval_time: 1m
+        alertname: ClientCertificateEnds
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kedge, client: api, address: 10.0.0.9}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#client-certificate-expiring
+              summary: the certificate of api on 10.0.0.9 expires in 13 days
+              description: Renew the certificate, and restart the client. `kedgectl status` lists the clients.
+          - exp_labels: {severity: warning, job: not-root}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#client-certificate-expiring
+              summary: the certificate of a client has expired
+              description: Renew the certificate, and restart the client. `kedgectl status` lists the clients.
+      - {eval_time: 2m, alertname: ClientCertificateEnds, exp_alerts: []}
+
   # promtool evaluates every minute, so the cases that take days share a timeline.
   - name: an expiring certificate, an overdue backup without a schedule, a weekly backup, repairs and scrubs
     interval: 5m

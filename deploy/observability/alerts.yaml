@@ -169,6 +169,18 @@ groups:
           runbook_url: http://localhost:2379/status/troubleshooting#expired-certificate
           summary: the certificate of {{ $labels.instance }} for {{ $labels.for }} expires in {{ $value | humanize }} days
           description: Replace the certificate file. No restart is needed.
+      # With authentication enabled, only root gets the metric that names the clients.
+      - alert: ClientCertificateEnds
+        expr: >-
+          min by (job, client, address) (kedge_client_certificate_days_left
+          or on (job, instance) kedge_client_certificate_min_days_left) < 14
+        labels: {severity: warning}
+        annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#client-certificate-expiring
+          summary: >-
+            the certificate of {{ or $labels.client "a client" }}{{ with $labels.address }} on {{ . }}{{ end }}
+            {{ if gt $value 0.0 }}expires in {{ printf "%.3g" $value }} days{{ else }}has expired{{ end }}
+          description: Renew the certificate, and restart the client. `kedgectl status` lists the clients.
       # Without a schedule, a backup is due after two days. Only the member that took a backup reports it as its last success,
       # and that member may be down, so the rules look back a week.
       - alert: BackupOverdue

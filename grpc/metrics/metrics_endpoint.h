@@ -12,7 +12,7 @@
 struct metrics_source {
     struct list node;
     void (*print)(struct metrics_source *source, struct buffer *out);
-    bool names_keys; /* its metrics reveal key prefixes, so only authorized callers get them */
+    bool names_keys; /* its metrics reveal key prefixes or clients, so only authorized callers get them */
 };
 
 /* Set it up with metrics_endpoint_init. */

@@ -355,6 +355,31 @@ static void print_certificates(struct paper *p, const Kedgepb__Overview *o)
     end_table(p, "Certificates that expire first");
 }
 
+static const char *client_on(struct paper *p, const char *name, const char *host)
+{
+    return arena_printf(&p->arena, "%s%s%s", *name == '\0' ? "a client" : name, *host == '\0' ? "" : " on ", host);
+}
+
+/* Each member gets an equal share of the rows, and sends its most urgent clients first. */
+static void print_expiring_clients(struct paper *p, const Kedgepb__Overview *o)
+{
+    static const char *const headings[] = {"member", "used by", "expires", "last seen", "renewal"};
+    begin_table(p, headings, 5);
+    for (size_t i = 0; i < o->n_members; i++) {
+        const Kedgepb__Vitals *vitals = o->members[i]->said;
+        for (size_t c = 0; vitals != NULL && c < vitals->n_expiring_clients && c < ROWS / o->n_members; c++) {
+            const Kedgepb__ExpiringClient *client = vitals->expiring_clients[c];
+            const char **cells = row(p);
+            cells[0] = name_of(o->members[i]);
+            cells[1] = client_on(p, client->common_name, client->host);
+            cells[2] = human_time(&p->arena, client->not_after);
+            cells[3] = client->connected ? "now" : human_time(&p->arena, client->last_seen);
+            cells[4] = !client->overdue ? "not seen yet" : client->of_issuer ? "overdue (CA)" : "overdue";
+        }
+    }
+    end_table(p, "Client certificates that expire within 30 days");
+}
+
 static void print_old_ca_users(struct paper *p, const Kedgepb__Overview *o)
 {
     static const char *const headings[] = {"member", "used by", "connections", "last seen", "CA"};
@@ -365,11 +390,7 @@ static void print_old_ca_users(struct paper *p, const Kedgepb__Overview *o)
             const Kedgepb__OldCaUser *user = vitals->old_ca_users[u];
             const char **cells = row(p);
             cells[0] = name_of(o->members[i]);
-            cells[1] = user->member ? "the member itself"
-                       : *user->host == '\0'
-                           ? "a client"
-                           : arena_printf(&p->arena, "%s on %s",
-                                          *user->common_name == '\0' ? "a client" : user->common_name, user->host);
+            cells[1] = user->member ? "the member itself" : client_on(p, user->common_name, user->host);
             cells[2] = user->member ? "" : arena_printf(&p->arena, "%" PRIu32, user->connections);
             cells[3] = user->member || user->connections > 0 ? "now" : human_time(&p->arena, user->last_seen);
             cells[4] = user->ca;
@@ -530,6 +551,7 @@ static void print_evidence(struct paper *p, const Kedgepb__Overview *o)
 {
     print_backups(p, o);
     print_certificates(p, o);
+    print_expiring_clients(p, o);
     print_old_ca_users(p, o);
     print_repairs(p, o);
     print_stages(p, o);

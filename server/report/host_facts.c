@@ -58,6 +58,7 @@ static void complete(struct vitals_host *host, Kedgepb__Vitals *vitals, struct a
     vitals->backups = backup_report(&facts->backups, arena);
     cert_expiry_report(facts->expiry, vitals, arena);
     trust_report(&facts->trust, vitals, arena);
+    client_expiry_report(&facts->clients, vitals, arena);
     refusals_report(facts->refusals, loop_now_ms(facts->peers->member->loop), vitals, arena);
     disk_space_report(&facts->disks, vitals, arena);
     shared_settings_report(settings_of(facts), vitals, arena);

@@ -12,6 +12,7 @@
 #include "server/cluster/peers.h"
 #include "server/report/disk_space.h"
 #include "server/security/cert_expiry.h"
+#include "server/security/client_expiry.h"
 #include "server/security/trust.h"
 
 struct host_facts {
@@ -23,6 +24,7 @@ struct host_facts {
     const struct vitals *vitals;
     const struct refusals *refusals;
     struct trust trust;
+    struct client_expiry clients; /* the caller starts it, after host_facts_start */
     struct disk_space disks;
     struct metrics_source metrics; /* of refused clients, disk space, settings and floods */
 };

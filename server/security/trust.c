@@ -117,7 +117,7 @@ static void report_reload_error(const struct trust *trust, Kedgepb__Vitals *vita
 void trust_report(struct trust *trust, Kedgepb__Vitals *vitals, struct arena *arena)
 {
     const char *own = NULL;
-    vitals->old_ca_users = arena_alloc(arena, (TRUST_CONTEXTS * TLS_CA_USERS + 1) * sizeof(Kedgepb__OldCaUser *));
+    vitals->old_ca_users = arena_alloc(arena, (TRUST_CONTEXTS * TLS_CALLERS_LISTED + 1) * sizeof(Kedgepb__OldCaUser *));
     for (size_t i = 0; i < TRUST_CONTEXTS && own == NULL; i++) {
         own = trust->contexts[i] == NULL ? NULL : old_issuer(trust->contexts[i], arena);
     }

@@ -222,6 +222,7 @@ void tls_release(struct tls *tls)
         pthread_mutex_destroy(&tls->inventory_lock);
         arena_free(&tls->inventory.arena);
         arena_free(&tls->arena);
+        free(tls->callers);
         free(tls);
     }
 }

@@ -14,6 +14,7 @@
 #include "base/arena.h"
 #include "base/net/connection.h"
 #include "base/net/failure.h"
+#include "base/net/tls/tls_callers.h"
 
 struct tls;
 
@@ -59,11 +60,6 @@ void tls_refresh(struct tls *tls);
  * blocks on a file, so any thread may call it. */
 const char *tls_reload_error(struct tls *tls, struct arena *arena);
 
-/* Identifies a CA by its key, so that it stays the same CA when its certificate is extended. */
-struct tls_key_id {
-    uint8_t digest[32];
-};
-
 struct tls_certificate {
     enum tls_position { TLS_LEAF, TLS_INTERMEDIATE, TLS_CA } position;
     const char *subject, *issuer, *file;
@@ -78,7 +74,6 @@ struct tls_certificate {
  * on a file, so any thread may call it. */
 struct tls_certificate *tls_certificates(struct tls *tls, struct arena *arena, size_t *count);
 
-enum { TLS_CA_USERS = 32 };
 /* The clients on one host that have the same common name and the same CA. */
 struct tls_ca_user {
     const char *ca, *host, *common_name; /* common_name is the client's own text */
@@ -86,8 +81,10 @@ struct tls_ca_user {
     int64_t seen_s;                      /* when it was last connected, in seconds since 1970 */
 };
 /* A server's clients whose certificates come from an old CA: first those that are connected, then those whose latest
- * handshake used one. At most TLS_CA_USERS, in the arena. */
+ * handshake used one. At most TLS_CALLERS_LISTED, in the arena. */
 struct tls_ca_user *tls_old_ca_users(struct tls *tls, struct arena *arena, size_t *count);
+/* Adds a server's connected and recent clients to the list, which several servers may share. */
+void tls_list_expiring(struct tls *tls, struct tls_expiring *list);
 /* Closes up to `most` connections that were verified with a CA that ca_file no longer has. Returns their number.
  * With grace_ms above 0, it only stops sending, so that nothing in flight is lost. A later call closes the connections
  * that are still open after that time. */

@@ -19,8 +19,9 @@ struct search {
     int signature_checks;
     int64_t comparisons_left;
     bool found;
-    const X509 *anchor;   /* of the chain that was found */
-    const char *rejected; /* why a chain that reached a trusted certificate is not valid */
+    const X509 *anchor;           /* of the chain that was found */
+    struct tls_validity validity; /* likewise */
+    const char *rejected;         /* why a chain that reached a trusted certificate is not valid */
 };
 
 /* The failures among the possible issuers of one certificate. */
@@ -92,6 +93,20 @@ static bool allows_usage(const X509 *certificate, int usage)
 
 /* --- a complete chain --------------------------------------------------------------------------------------------- */
 
+/* The trusted CA is left out, because it can be extended while the connection is open. */
+static struct tls_validity validity_of(const struct search *s)
+{
+    size_t first = 0;
+    for (size_t i = 1; i + 1 < s->count; i++) {
+        if (seconds_of(X509_get0_notAfter(s->chain[i])) < seconds_of(X509_get0_notAfter(s->chain[first]))) {
+            first = i;
+        }
+    }
+    return (struct tls_validity){.not_before = seconds_of(X509_get0_notBefore(s->chain[first])),
+                                 .not_after = seconds_of(X509_get0_notAfter(s->chain[first])),
+                                 .of_issuer = first > 0};
+}
+
 static void check_chain(struct search *s)
 {
     const char *error = NULL;
@@ -108,6 +123,7 @@ static void check_chain(struct search *s)
     error = tls_constraints_error(s->arena, s->chain, s->count, &s->comparisons_left);
     s->found = error == NULL;
     s->anchor = s->chain[s->count - 1];
+    s->validity = validity_of(s);
     if (error != NULL) {
         s->rejected = arena_printf(
             s->arena, "a root or intermediate certificate is not authorized to sign for this name: %s", error);
@@ -304,5 +320,7 @@ struct tls_chain_error tls_chain_verify(struct arena *arena, X509_STORE_CTX *sto
         error = extend(&s);
         sk_X509_free(s.intermediates);
     }
-    return s.found ? (struct tls_chain_error){.anchor = s.anchor} : s.rejected != NULL ? invalid(s.rejected) : error;
+    return s.found              ? (struct tls_chain_error){.anchor = s.anchor, .validity = s.validity}
+           : s.rejected != NULL ? invalid(s.rejected)
+                                : error;
 }

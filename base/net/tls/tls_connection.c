@@ -280,7 +280,7 @@ static void go_on(struct tls_connection *t)
         loop_timer_stop(t->connection->loop, &t->silence);
         tls_step_rest(t->tls, t->connection->loop, &t->step, false);
         t->connection->common_name = t->common_name;
-        tls_trust_add(t->tls, &t->trust, t->connection, &t->diagnosis.ca);
+        tls_trust_add(t->tls, &t->trust, t->connection, &t->diagnosis);
         forget_sides(&t->diagnosis);
         if (t->in.len == 0) {
             buffer_free(&t->early);

@@ -40,14 +40,8 @@ struct tls_worker {
 struct tls_trust {
     struct list node;
     struct connection *connection;
-    struct tls_key_id ca;
+    struct tls_caller caller;
     uint64_t close_at_ms; /* the end of its grace period; 0 = it has none yet */
-};
-
-struct tls_caller {
-    char host[64], name[65];
-    struct tls_key_id ca;
-    int64_t seen_s; /* 0 = the slot is free */
 };
 
 struct tls {
@@ -57,9 +51,9 @@ struct tls {
     /* Queues of steps that are due, used on the loop: first steps of handshakes, and later steps. */
     struct list newcomers, begun;
     struct tls_worker workers[TLS_WORKERS];
-    size_t under_way, stalled;               /* server handshakes with responsive clients; with stalled clients */
-    struct list trusted;                     /* of struct tls_trust, used on the loop */
-    struct tls_caller callers[TLS_CA_USERS]; /* the latest clients of old CAs, used on the loop */
+    size_t under_way, stalled;   /* server handshakes with responsive clients; with stalled clients */
+    struct list trusted;         /* of struct tls_trust, used on the loop */
+    struct tls_callers *callers; /* used on the loop; NULL until a client has been verified */
 
     pthread_mutex_t lock; /* guards the next four fields, because worker threads create the sessions */
     SSL_CTX *context;     /* built from the last consistent set of files */
@@ -85,8 +79,9 @@ struct tls_verify_result {
     X509 *shown;   /* the peer's certificate, once its chain is verified */
     char *failure; /* NULL = none so far */
     enum net_failure kind;
-    bool no_certificate;  /* the failure is that the client sent none */
-    struct tls_key_id ca; /* the trusted CA of `shown` */
+    bool no_certificate;          /* the failure is that the client sent none */
+    struct tls_key_id ca;         /* the trusted CA of `shown` */
+    struct tls_validity validity; /* of the chain below that CA */
 };
 /* Records why the handshake failed. The first reason counts. */
 void tls_refuse(struct tls_verify_result *diagnosis, enum net_failure kind, const char *format, ...)
@@ -127,7 +122,7 @@ void tls_inventory_update(struct tls *tls, SSL_CTX *context, bool ca_damaged);
 void tls_key_id_of(const X509 *certificate, struct tls_key_id *out);
 /* Call it when the handshake has succeeded. Remove trust->node from its list when the connection closes. */
 void tls_trust_add(struct tls *tls, struct tls_trust *trust, struct connection *connection,
-                   const struct tls_key_id *ca);
+                   const struct tls_verify_result *verified);
 
 /* --- tls_library.c ------------------------------------------------------------------------------------------------ */
 

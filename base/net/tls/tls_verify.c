@@ -48,6 +48,7 @@ static int check_chain(X509_STORE_CTX *store, bool server, struct tls_verify_res
                    TLS_UNVERIFIED "%s", error.text);
     } else {
         tls_key_id_of(error.anchor, &diagnosis->ca);
+        diagnosis->validity = error.validity;
     }
     arena_free(&arena);
     return result;

@@ -6,6 +6,7 @@
 #define BASE_NET_TLS_TLS_X509_H
 
 #include "base/arena.h"
+#include "base/net/tls/tls_callers.h"
 #include <openssl/x509v3.h>
 
 /* --- tls_x509.c: the fields of one certificate -------------------------------------------------------------------- */
@@ -52,7 +53,8 @@ bool tls_policies_valid(X509 *const *chain, size_t count, int64_t *budget);
 struct tls_chain_error {
     const char *text; /* NULL: no error */
     enum { TLS_CHAIN_INVALID, TLS_CHAIN_EXPIRED, TLS_CHAIN_UNKNOWN_CA } kind;
-    const X509 *anchor; /* without an error: the trusted certificate that ends the chain; the store owns it */
+    const X509 *anchor;           /* without an error: the trusted certificate that ends the chain; the store owns it */
+    struct tls_validity validity; /* without an error: of the leaf and the intermediates */
 };
 
 /* Searches for a valid chain from the store's leaf to one of its trusted certificates. usage is NID_client_auth or

@@ -192,6 +192,18 @@ static void refuse_client(size_t index, uint64_t handshakes, uint64_t span_ms)
     m[index].vitals.n_refused_clients = 1;
 }
 
+static void serve_client(size_t index, char *name, int64_t left_s, bool overdue)
+{
+    Kedgepb__ExpiringClient **list = m[index].vitals.expiring_clients = arena_alloc(&arena, sizeof(void *));
+    *list = vitals_new(&arena, ExpiringClient, expiring_client);
+    (*list)->host = "10.0.0.9";
+    (*list)->common_name = name;
+    (*list)->not_after = NOW + left_s;
+    (*list)->overdue = overdue;
+    (*list)->connected = true;
+    m[index].vitals.n_expiring_clients = 1;
+}
+
 static void give_disk(size_t index, uint64_t free_bytes)
 {
     Kedgepb__Disk **list = m[index].vitals.disks = arena_alloc(&arena, sizeof(void *));
@@ -460,6 +472,11 @@ static const char *cause_others(enum finding_kind kind)
         m[A].certificate[LEAF].not_after = NOW + 29 * DAY;
         m[C].certificate[INTERMEDIATE].not_after = NOW + 9 * DAY;
         return "warning/ac intermediate peer CA certificate of c (CN=issuing) expires in 9 days; 2 certificates";
+    case FINDING_CLIENT_CERTIFICATE:
+        serve_client(A, "job", 9 * DAY, true);
+        serve_client(B, "renewing", -5 * DAY, false);
+        serve_client(C, "api\n", -3 * DAY, true);
+        return "warning/ac the client api\\n on 10.0.0.9 expired 3 days ago (connected now); other clients";
     case FINDING_CERTIFICATE_RELOAD:
         m[A].vitals.certificate_error = m[C].vitals.certificate_error = "the key does not match";
         return "warning/ac of a and c cannot be loaded, so the previous ones are in use (a: the key does not match).";
@@ -725,6 +742,10 @@ static void test_sentences_name_the_right_thing(void **state)
     m[C].certificate[LEAF].use = "client";
     m[C].certificate[LEAF].not_after = NOW + 9 * DAY;
     expect("certificate-expiring/warning/c", "The server certificate of c expires");
+    serve_client(A, "api", 9 * DAY, true);
+    serve_client(B, "api", 9 * DAY, true);
+    members[A].vitals = vitals_without_names(&m[A].vitals, &arena);
+    expect("client-certificate-expiring/warning/ab", "the client api on 10.0.0.9 expires in 9 days (connected now).");
     m[C].syncs.ms = 4000;
     m[C].syncs.normal_ms = 1320;
     expect("slow-disk/warning/c", "(normally 1320 ms)");
