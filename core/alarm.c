@@ -12,10 +12,10 @@
 #include "core/core_impl.h"
 
 #include "kv/cluster/inherited_alarms.h"
+#include "kv/usage/storage_quota.h"
 
 #define SETTLED_MS 1000           /* how long space must stay available before the alarm is cleared */
 #define COPY_RETRY_MS (60 * 1000) /* after a defragmentation that failed or freed too little */
-#define WARNING_PERCENT 80        /* of the quota; `kedgectl status` warns from here on */
 #define PARTS 16                  /* a file within 1/PARTS of the quota counts as near it */
 
 void alarm_propose(struct core *core, struct core_own *own, Etcdserverpb__AlarmRequest__AlarmAction action,
@@ -94,25 +94,25 @@ static void raise_own(struct core *core)
 
 static bool near_quota(const struct kv_stats *stats)
 {
-    return stats->quota_bytes != 0 && stats->size_bytes >= stats->quota_bytes / PARTS * (PARTS - 1);
+    return stats->enforced_bytes != 0 && stats->size_bytes >= stats->enforced_bytes / PARTS * (PARTS - 1);
 }
 
 /* Whether a defragmentation would bring the file well below the quota. */
 static bool is_worth_defragmenting(const struct kv_stats *stats)
 {
-    return stats->size_in_use_bytes < stats->quota_bytes / PARTS * (PARTS - 2);
+    return stats->size_in_use_bytes < stats->enforced_bytes / PARTS * (PARTS - 2);
 }
 
 /* If each defragmentation frees a quarter of the quota, they write at most three times as much as clients do. */
 static bool has_much_free_space(const struct kv_stats *stats)
 {
-    return stats->quota_bytes != 0 && stats->size_in_use_bytes + stats->quota_bytes / 4 <= stats->size_bytes;
+    return stats->enforced_bytes != 0 && stats->size_in_use_bytes + stats->enforced_bytes / 4 <= stats->size_bytes;
 }
 
 static bool should_shrink(const struct kv_stats *stats)
 {
     return (near_quota(stats) && is_worth_defragmenting(stats)) ||
-           (stats->size_bytes >= stats->quota_bytes / 100 * WARNING_PERCENT && has_much_free_space(stats));
+           (stats->size_bytes >= stats->enforced_bytes / 100 * NEAR_QUOTA_PERCENT && has_much_free_space(stats));
 }
 
 static void defragmented(struct core_request *request, int error, ProtobufCMessage *response)
@@ -144,7 +144,7 @@ static void over_quota(struct core *core)
     struct kv_stats stats = kv_stats(core->kv);
     bool has_space = has_much_free_space(&stats) || (near_quota(&stats) && is_worth_defragmenting(&stats));
     bool may_fit = (has_space && !core->alarm.refused_write) || (near_quota(&stats) && !kv_compact_stored(core->kv));
-    if (may_fit && shrink(core)) {
+    if ((may_fit && shrink(core)) || join_quota_holds_alarm(core)) {
         return;
     }
     core->alarm.over_quota = true;
@@ -245,7 +245,8 @@ static void check_quota(struct core *core)
         return;
     }
     /* Another member raised its alarm first, but this member is over the quota too. */
-    if (core->alarm.caught_up && !core->alarm.over_quota && stats.size_bytes >= stats.quota_bytes) {
+    if (core->alarm.caught_up && !core->alarm.over_quota && stats.size_bytes >= stats.enforced_bytes &&
+        !join_quota_suspended(core)) {
         over_quota(core);
     }
 }

@@ -70,6 +70,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     more |= watch_step(core->hub, now_ms, CORE_WATCH_BUDGET);
     more |= lease_expiry_slice(core);
     more |= lease_call_slice(core);
+    join_quota_slice(core);
     space_slice(core);
     refusal_slice(core);
     fence_slice(core);
@@ -156,6 +157,7 @@ struct core *core_new(const struct core_config *config, struct raft *raft, struc
     fence_init(core);
     publish_init(core, checkpoint_index);
     promote_init(core);
+    join_quota_init(core);
     read_init(core);
     lease_call_init(core);
     batches_init(core, checkpoint_index);
@@ -176,6 +178,7 @@ static void cancel_all(struct core *core)
     promote_fail_all(core, ERR_STOPPED);
     members_fail_all(core, ERR_STOPPED);
     version_stop(core);
+    join_quota_stop(core);
     corrupt_check_stop(core);
     repair_lost_log_stop(core);
     repair_hash_stop(core);

@@ -98,6 +98,7 @@ struct core {
     struct space space;
     struct core_serving serving;
     struct alarm alarm;
+    struct join_quota join_quota;
     struct publish publish;
     struct fence fence;
     struct cluster_version version;
@@ -367,6 +368,17 @@ static inline void alarm_over_quota(struct core *core, bool refused)
         space_look_soon(core);
     }
 }
+
+/* join_quota.c */
+void join_quota_init(struct core *core);
+void join_quota_started(struct core *core); /* call once the entries from before this start are applied */
+void join_quota_slice(struct core *core);
+void join_quota_enforce(struct core *core); /* call for a new generation */
+void join_quota_stop(struct core *core);
+bool join_quota_suspended(const struct core *core); /* it enforces no quota, because it does not know the cluster's */
+bool join_quota_holds_alarm(const struct core *core);
+bool join_quota_holds_clients(const struct core *core);
+bool join_quota_holds_promotion(const struct core *core);
 
 /* fence.c */
 void fence_init(struct core *core);

@@ -95,6 +95,7 @@ static void switch_generation(struct core *core)
     kv_set_watch(kv, core->hub);
     watch_set_source(core->hub, kv_watch_source(kv));
     watch_restore(core->hub);
+    join_quota_enforce(core);
     core->stats.snapshots_installed_total++;
     end_install(core);
     retire(core, old);

@@ -368,6 +368,20 @@ struct alarm {
     uint64_t copy_retry_ms;
 };
 
+/* join_quota.c */
+struct join_quota {
+    bool started_empty, is_new;
+    bool asked; /* a round has ended */
+    struct peer_quotas {
+        uint64_t largest; /* of the other voters' quotas; 0 = none is known, UINT64_MAX = no limit */
+        bool hidden;      /* a running voter does not report its quota, like etcd */
+        bool incomplete;  /* a voter did not respond */
+    } known, round;
+    struct core_peer_call *calls; /* NULL between two rounds */
+    size_t call_count, open_count;
+    uint64_t due_ms;
+};
+
 /* publish.c */
 struct publish {
     struct core_own own;

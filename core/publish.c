@@ -75,6 +75,7 @@ static void published(struct core_request *request, int error, ProtobufCMessage 
     core->publish.published_id = core->publish.proposed_id;
     if (!core->publish.done) {
         core->publish.done = true;
+        join_quota_started(core);
         alarm_started(core);
         repair_hash_published(core);
     }
@@ -131,7 +132,8 @@ void publish_slice(struct core *core)
         kv_update_storage_version(core->kv);
     }
     if (!core->publish.ready && core->publish.done && kv_cluster_version(core->kv) != NULL &&
-        corrupt_initial_over(core) && !repair_hash_holds_clients(core) && !fence_holds_clients(core)) {
+        corrupt_initial_over(core) && !repair_hash_holds_clients(core) && !fence_holds_clients(core) &&
+        !join_quota_holds_clients(core)) {
         core->publish.ready = true;
         if (core->publish.on_ready != NULL) {
             core->publish.on_ready(core->publish.on_ready_arg);

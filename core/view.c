@@ -231,8 +231,9 @@ static uint64_t stalls_at(const struct core_view *view)
 /* A stalled view may grow the database by a tenth of what the quota leaves, up to PATIENT_GROWTH_BYTES. */
 static uint64_t allowed_bytes(const struct kv_stats *stats)
 {
-    uint64_t tenth = stats->quota_bytes > stats->size_bytes ? (stats->quota_bytes - stats->size_bytes) / 10 : 0;
-    return stats->size_bytes + (stats->quota_bytes > 0 && tenth < PATIENT_GROWTH_BYTES ? tenth : PATIENT_GROWTH_BYTES);
+    uint64_t tenth = stats->enforced_bytes > stats->size_bytes ? (stats->enforced_bytes - stats->size_bytes) / 10 : 0;
+    return stats->size_bytes +
+           (stats->enforced_bytes > 0 && tenth < PATIENT_GROWTH_BYTES ? tenth : PATIENT_GROWTH_BYTES);
 }
 
 /* Returns true if a stalled view does no harm yet, and schedules its next check. */

@@ -98,6 +98,7 @@ struct kv_stats {
     int64_t revision;                                    /* current */
     int64_t compact_revision;                            /* -1 = never compacted */
     uint64_t size_bytes, size_in_use_bytes, quota_bytes; /* as in Status: without padding; quota 0 = no limit */
+    uint64_t enforced_bytes;                             /* quota_bytes, unless kv_set_peer_quota raised it */
     size_t pending_bytes;                                /* see kv_pending_bytes */
     uint64_t keys;                                       /* that exist at the current revision */
     uint64_t revisions;                                  /* changes in the index, tombstones included */
@@ -168,6 +169,10 @@ struct lease_table *kv_leases(struct kv *kv); /* the core drives keepalives, exp
  * kv_set_watch on the new one, give the hub its source, and call watch_restore. */
 struct watch_source kv_watch_source(struct kv *kv);
 void kv_set_watch(struct kv *kv, struct watch_hub *hub);
+
+/* Enforces this storage quota if it is larger than the configured one; UINT64_MAX = no limit. While `suspended`, only
+ * the backend's limit refuses writes. The quota never changes what an entry does to the data. */
+void kv_set_peer_quota(struct kv *kv, uint64_t quota_bytes, bool suspended);
 /* Do unsynced watchers wait for records that are not in memory? Check it after watch_step. If so, prefetch them with
  * kv_history_fetch (see kv_range_fetch), and then call watch_source_ready. */
 bool kv_history_is_cold(const struct kv *kv);

@@ -38,6 +38,8 @@ struct cold_history {
 
 struct kv {
     struct kv_config config;
+    uint64_t peer_quota_bytes; /* these two are from kv_set_peer_quota */
+    bool quota_suspended;
     struct backend *backend;
     struct index *index;
     struct lease_table *leases;

@@ -42,6 +42,7 @@
     X(REPAIR_DECLINED, "repair-declined", WARNING, "corrupt-files-and-repairs")                                        \
     X(REPAIR_IN_PROGRESS, "repair-in-progress", WARNING, "corrupt-files-and-repairs")                                  \
     X(MEMBER_BEHIND, "member-behind", WARNING, "member-behind")                                                        \
+    X(QUOTA_TOO_SMALL, "quota-too-small", WARNING, "quota-too-small")                                                  \
     X(QUOTA_FLOOD, "quota-flood", WARNING, "quota-almost-reached")                                                     \
     X(QUOTA_NEAR, "quota-near", WARNING, "quota-almost-reached")                                                       \
     X(QUOTA_GROWTH, "quota-growth", WARNING, "quota-almost-reached")                                                   \

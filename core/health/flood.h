@@ -5,8 +5,7 @@
 #define CORE_HEALTH_FLOOD_H
 
 #include "core/health/vitals.pb-c.h"
-
-#define NEAR_QUOTA_PERCENT 80
+#include "kv/usage/storage_quota.h"
 
 /* What will soon fill the quota: many new keys, few but large ones, or the history of keys that are overwritten. */
 enum flood_kind { FLOOD_NONE, FLOOD_KEYS, FLOOD_BYTES, FLOOD_HISTORY };

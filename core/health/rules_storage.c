@@ -216,9 +216,31 @@ static bool has_full_disk(const struct cluster_view *view, const struct member_v
     return member->vitals->disk_full;
 }
 
+/* Such a member does not enforce its own quota, so reaching it stops nothing. */
+static bool has_small_quota(const struct member_view *member)
+{
+    return *member->vitals->quota_error != '\0';
+}
+
+static void check_small_quotas(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    view_each(member, view)
+    {
+        if (has_small_quota(member)) {
+            report_finding(report, FINDING_QUOTA_TOO_SMALL, view_only(view, member),
+                           view_printf(view, "%s %s because %s.", member->name,
+                                       member->learner ? "refuses to join" : "relies on the other members' quota",
+                                       view_escape(view, member->vitals->quota_error)),
+                           STORAGE_QUOTA_ADVICE);
+        }
+    }
+}
+
 static bool uses_quota(const struct member_view *member, uint64_t percent)
 {
-    return member->vitals->quota > 0 && member->vitals->size >= member->vitals->quota / 100 * percent;
+    return !has_small_quota(member) && member->vitals->quota > 0 &&
+           member->vitals->size >= member->vitals->quota / 100 * percent;
 }
 
 static bool is_at_quota(const struct cluster_view *view, const struct member_view *member)
@@ -241,7 +263,7 @@ static enum flood_kind flood_of(const struct member_view *member)
 static bool is_flooded(const struct cluster_view *view, const struct member_view *member)
 {
     (void)view;
-    return flood_of(member) != FLOOD_NONE;
+    return !has_small_quota(member) && flood_of(member) != FLOOD_NONE;
 }
 
 static bool is_growing(const struct cluster_view *view, const struct member_view *member)
@@ -347,6 +369,7 @@ void check_space(struct report *report)
     const char *names = alarmed_members(view, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &alarmed);
     mark_explained(full);
     check_free_space(report);
+    check_small_quotas(report);
     if (names == NULL) {
         if (full.count > 0) {
             report_finding(report, FINDING_DISK_FULL, full,

@@ -5,6 +5,7 @@
 #include "core/cluster_version.h"
 #include "core/fence.h"
 #include "core/health/diagnosis.h"
+#include "core/join_quota.h"
 #include "core/repair/repair.h"
 #include "core/repair/restart.h"
 #include "kv/usage/volume.h"
@@ -464,6 +465,8 @@ Kedgepb__Vitals *vitals_report(const struct vitals *v, struct arena *arena)
     out->size = kv.size_bytes;
     out->in_use = kv.size_in_use_bytes;
     out->quota = kv.quota_bytes;
+    const char *quota_error = core_quota_error(v->core, arena);
+    out->quota_error = quota_error != NULL ? (char *)quota_error : out->quota_error;
     out->keys = kv.keys;
     out->revision = kv.revision;
     out->compact_revision = kv.compact_revision;

@@ -57,6 +57,10 @@ void repair_promote_slice(struct core *core)
         return;
     }
     promote->due_ms = core->now_ms + core->config.election_ms;
+    if (join_quota_holds_promotion(core)) {
+        promote->timely_reads = 0;
+        return;
+    }
     /* After a restore, all writes are on one disk until there is a second voter. */
     if (promote->timely_reads < (core->config.takeover.command_ms != 0 ? TIMELY_READS_AFTER_RESTORE : TIMELY_READS)) {
         promote->request = (struct core_request){.done = read_done, .owner = core};

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/version.h"
+#include "core/join_quota.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -38,7 +39,7 @@ static void status_errors(struct services *services, struct arena *arena, Etcdse
     kv_members(core_kv(services->core), &member_count);
     Etcdserverpb__AlarmMember **alarms =
         kv_alarms(core_kv(services->core), ETCDSERVERPB__ALARM_TYPE__NONE, arena, &count);
-    response->errors = arena_alloc(arena, (count + member_count + 1) * sizeof *response->errors);
+    response->errors = arena_alloc(arena, (count + member_count + 2) * sizeof *response->errors);
     int refusal = core_files_missing(services->core) ? ERR_MEMBER_FILES_MISSING : core_refusal(services->core);
     if (refusal != 0) {
         response->errors[response->n_errors++] = (char *)error_text(refusal);
@@ -51,6 +52,11 @@ static void status_errors(struct services *services, struct arena *arena, Etcdse
         response->errors[response->n_errors++] = (char *)alarm_text(alarms[i], arena);
     }
     full_disks(services, arena, response);
+    /* A voter serves as usual, and tools would take an error to mean that it is unhealthy. */
+    const char *quota_error = response->islearner ? core_quota_error(services->core, arena) : NULL;
+    if (quota_error != NULL) {
+        response->errors[response->n_errors++] = (char *)quota_error;
+    }
 }
 
 static void status(void *service, struct call *call, const ProtobufCMessage *message)

@@ -331,9 +331,21 @@ struct auth *kv_auth(struct kv *kv)
 
 /* --- accessors ---------------------------------------------------------------------------------------------------- */
 
+void kv_set_peer_quota(struct kv *kv, uint64_t quota_bytes, bool suspended)
+{
+    kv->peer_quota_bytes = quota_bytes;
+    kv->quota_suspended = suspended;
+}
+
+static int64_t enforced_quota(const struct kv *kv)
+{
+    return storage_quota_at_least(kv->config.quota_bytes, kv->peer_quota_bytes);
+}
+
 struct kv_stats kv_stats(const struct kv *kv)
 {
-    const struct storage_usage usage = storage_quota_usage(backend_stats(kv->backend), kv->config.quota_bytes);
+    const struct backend_stats backend = backend_stats(kv->backend);
+    const struct storage_usage usage = storage_quota_usage(backend, kv->config.quota_bytes);
     return (struct kv_stats){
         .applied_index = kv->applied_index,
         .applied_term = kv->applied_term,
@@ -344,6 +356,7 @@ struct kv_stats kv_stats(const struct kv *kv)
         .size_bytes = usage.size_bytes,
         .size_in_use_bytes = usage.size_in_use_bytes,
         .quota_bytes = usage.quota_bytes,
+        .enforced_bytes = storage_quota_usage(backend, enforced_quota(kv)).quota_bytes,
         .pending_bytes = kv_pending_bytes(kv),
         .keys = index_measure(kv->index, &(struct index_range){bytes_str(""), bytes_of("", 1)}).keys,
         .revisions = index_revisions(kv->index),
@@ -403,5 +416,6 @@ void kv_set_watch(struct kv *kv, struct watch_hub *hub)
 
 bool op_within_quota(const struct kv *kv, uint64_t cost)
 {
-    return cost == 0 || storage_quota_admits(backend_stats(kv->backend), kv->config.quota_bytes, cost);
+    return cost == 0 ||
+           storage_quota_admits(backend_stats(kv->backend), kv->quota_suspended ? -1 : enforced_quota(kv), cost);
 }

@@ -22,6 +22,12 @@ static uint64_t effective_quota(uint64_t limit, int64_t configured)
     return limit != 0 && limit < quota ? limit : quota;
 }
 
+int64_t storage_quota_at_least(int64_t configured, uint64_t quota_bytes)
+{
+    return configured < 0 || quota_bytes > INT64_MAX ? -1
+                                                     : (int64_t)larger(effective_quota(0, configured), quota_bytes);
+}
+
 /* Free pages count as full as the pages in use, so that dbSize stays level while compactions free pages and writes
  * reuse them. */
 static uint64_t size_without_padding(const struct backend_stats *backend)

@@ -6,7 +6,9 @@
 #include "base/os/clock.h"
 #include "base/text/human.h"
 #include "core/cluster_version.h"
+#include "core/join_quota.h"
 #include "kv/cluster/alarm_name.h"
+#include "kv/usage/storage_quota.h"
 #include "server/report/log_auth.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -235,6 +237,24 @@ void log_events_late(struct log_events *events, uint64_t now_ms)
     }
 }
 
+static void look_at_quota(struct log_events *events, const struct core *core, uint64_t now_ms)
+{
+    enum { CHECK_MS = 200, REPEAT_MS = 60 * 1000 };
+    if (now_ms < events->quota_due_ms) {
+        return;
+    }
+    struct arena arena = {0};
+    const char *error = core_quota_error(core, &arena);
+    events->quota_due_ms = now_ms + (error == NULL ? CHECK_MS : REPEAT_MS);
+    if (error != NULL) {
+        const struct kv_member *self = kv_member(events->kv, events->member->id);
+        log_error(self != NULL && self->learner ? "this member refuses to join, and stays a learner"
+                                                : "this member relies on the other members' quota",
+                  log_str("reason", error), log_str("advice", STORAGE_QUOTA_ADVICE));
+    }
+    arena_free(&arena);
+}
+
 /* --- each iteration ----------------------------------------------------------------------------------------------- */
 
 void log_events_init(struct log_events *events, const struct member *member)
@@ -266,6 +286,7 @@ void log_events_write(struct log_events *events, uint64_t now_ms, uint64_t due_m
     look_at_version(events);
     look_at_hold(events, core);
     look_at_descriptors(events);
+    look_at_quota(events, core, now_ms);
     look_at_reads(events, &stats, now_ms);
     events->due_ms = due_ms;
 }

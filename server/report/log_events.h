@@ -20,6 +20,7 @@ struct log_events {
     uint64_t compacting_since_ns;
     bool crowded; /* the warning about file descriptors was logged */
     uint64_t reads_repeated, reads_logged_ms;
+    uint64_t quota_due_ms;           /* when to check again whether the quota is too small */
     uint64_t due_ms, late_logged_ms; /* due_ms: the core's next deadline; 0 = none yet */
     /* For the metrics. */
     uint64_t late_heartbeats, keys_compacted;

@@ -6,6 +6,7 @@
 #include "base/text/shell.h"
 #include "base/text/url.h"
 #include "cmd/common/printable.h"
+#include "kv/usage/storage_quota.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -359,6 +360,16 @@ const char *member_change_add_learner(struct member_change *change)
     return error;
 }
 
+static const char *quota_error(const Etcdserverpb__StatusResponse *status)
+{
+    for (size_t i = 0; i < status->n_errors; i++) {
+        if (strncmp(status->errors[i], STORAGE_QUOTA_TOO_SMALL, strlen(STORAGE_QUOTA_TOO_SMALL)) == 0) {
+            return status->errors[i];
+        }
+    }
+    return NULL;
+}
+
 /* Returns what the learner still has to do, or NULL. A server promotes any learner that has once had 90% of the log,
  * even one that has stopped since. That could cost the quorum, so the learner must respond, and it must have applied
  * all that was committed one poll earlier. Under load it may never have the very latest entries. */
@@ -388,6 +399,9 @@ static const char *learner_lacks(struct member_change *change, const Etcdserverp
                              "the learner to respond at %s. If it runs but is unreachable from here, run: kedgectl "
                              "member promote %" PRIx64,
                              printable(arena, results[0].endpoint), learner->id);
+    } else if (status != NULL && quota_error(status) != NULL) {
+        lacks = arena_printf(arena, "the learner, which refuses to join because %s. To continue, " STORAGE_QUOTA_ADVICE,
+                             printable(arena, quota_error(status)));
     } else if (status != NULL && status->raftappliedindex < needed) {
         lacks = arena_printf(arena, "the learner to catch up: it has applied %" PRIu64 " of %" PRIu64 " entries",
                              status->raftappliedindex, committed);

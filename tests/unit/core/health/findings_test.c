@@ -417,6 +417,10 @@ static const char *cause_storage(enum finding_kind kind)
         m[A].flood.writes_per_s = 50;
         m[A].flood.full_in_s = 250;
         return "warning/a receives 50 writes per second: the quota will be reached in 5 minutes.";
+    case FINDING_QUOTA_TOO_SMALL:
+        m[A].vitals.size = 3000000000;
+        m[A].vitals.quota_error = "its quota is too small";
+        return "warning/a relies on the other members' quota because its quota is too small.";
     case FINDING_QUOTA_NEAR:
         m[A].vitals.size = m[B].vitals.size = 1700000000;
         m[A].growth.full_in_s = DAY;
