@@ -16,6 +16,9 @@
 #define RETRY_MS 25
 #define RETRY_ATTEMPTS 100 /* for a call without a timeout, as in etcd's client */
 
+static struct session_target target;
+static atomic_bool is_unreachable; /* calls fail on several threads */
+
 /* --- settings ----------------------------------------------------------------------------------------------------- */
 
 static uint64_t milliseconds(const struct cli_call *call, const char *flag)
@@ -160,7 +163,8 @@ static int check_files(const struct cli_call *call)
 
 static bool shows_status(const struct cli_command *command)
 {
-    return command != NULL && (strcmp(command->path, "status") == 0 || strcmp(command->path, "top") == 0);
+    return command != NULL && (strcmp(command->path, "status") == 0 || strcmp(command->path, "top") == 0 ||
+                               strcmp(command->path, "console") == 0);
 }
 
 struct client_options session_options(const struct session *s, const char *const *endpoints)
@@ -241,6 +245,25 @@ static int discover(struct cli_call *call, const char *const **out)
     return 0;
 }
 
+static void remember_target(const struct session *s)
+{
+    target = (struct session_target){.has_tls = client_uses_tls(s->endpoints[0], s->tls.always),
+                                     .has_ca = *s->tls.options.ca_file != '\0',
+                                     .has_cert = *s->tls.options.cert_file != '\0'};
+    snprintf(target.endpoint, sizeof target.endpoint, "%s", s->endpoints[1] == NULL ? s->endpoints[0] : "");
+    is_unreachable = false;
+}
+
+const struct session_target *session_unreachable(void)
+{
+    return is_unreachable && *target.endpoint != '\0' ? &target : NULL;
+}
+
+void session_note_unreachable(void)
+{
+    is_unreachable = true;
+}
+
 /* If `known` is set, the endpoints come from --endpoints and DNS discovery is skipped. */
 static int open_settings(struct session *s, struct cli_call *call, bool known)
 {
@@ -287,6 +310,7 @@ static int open_settings(struct session *s, struct cli_call *call, bool known)
         options.on_waiting = on_waiting;
         options.owner = s;
         s->client = client_new(NULL, &options);
+        remember_target(s);
     }
     return 0;
 }
@@ -323,6 +347,9 @@ int session_open(struct session *s, struct cli_call *call)
 void session_close(struct session *s)
 {
     if (s->client != NULL) {
+        if (client_connected(s->client) == NULL && client_connect_errors(s->client, &s->call->arena) != NULL) {
+            session_note_unreachable(); /* streams do not all fail through session_failure */
+        }
         client_free(s->client);
         s->client = NULL;
     }
@@ -410,6 +437,9 @@ static void explain(const struct session *s, struct client *client, struct arena
 const char *session_failure(const struct session *s, struct client *client, struct arena *arena,
                             const struct client_status *status, bool timed)
 {
+    if (client_connected(client) == NULL && s->client != NULL && client_connected(s->client) == NULL) {
+        session_note_unreachable();
+    }
     if (status->code == GRPC_UNAVAILABLE && client_no_grpc_endpoint(client)) {
         return client_connect_errors(client, arena);
     }

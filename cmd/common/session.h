@@ -57,6 +57,16 @@ struct client_options session_options(const struct session *s, const char *const
  * if it gets no connection in time, or if the server stops answering keepalive pings. */
 uint64_t session_long_timeout_ms(const struct session *s);
 
+/* What a command with a single endpoint tried to connect to. It outlives the session, for advice after a failure. */
+struct session_target {
+    char endpoint[256];
+    bool has_tls, has_ca, has_cert;
+};
+/* NULL unless the process's last session had one endpoint and could not connect to it. */
+const struct session_target *session_unreachable(void);
+/* Records a failure to connect without a gRPC client. */
+void session_note_unreachable(void);
+
 /* A unary RPC, with its retry policy and timeout. */
 struct session_call {
     const char *path;

@@ -242,19 +242,6 @@ static const char scrub_about[] =
     "with --self-heal=off. The exit status is 0 if nothing was found, 6 if a member is corrupt, and 1 if a member\n"
     "could not be scrubbed.";
 
-static const char top_about[] =
-    "Shows the number and size of live keys, and the writes and reads per second, for each group of keys, such as\n"
-    "/registry/pods/ or /registry/kyverno.io/admissionreports/. Reads are those served by the queried member; writes\n"
-    "are cluster-wide. Reads and writes are counted per resource type, not in finer detail.\n"
-    "\n"
-    "--by=clients lists the client connections of all members, busiest first. --by=watchers lists the watching\n"
-    "clients and their backlog. --by=events lists recent cluster events.\n"
-    "\n"
-    "On a terminal, the display refreshes continuously and shows the cluster's health. Press 1 to 5 to switch views\n"
-    "(view 1 has the findings and members), s to change the sort order, and q to quit. Set NO_COLOR to turn off\n"
-    "colors. If the output is not a terminal, or TERM is dumb, top takes two samples within a second and prints the\n"
-    "result.";
-
 static const char history_about[] =
     "Lists each change since the last compaction, with its revision, its time and its author: the user or\n"
     "certificate name, the client program and the client address. Each member remembers the clients that it has\n"
@@ -496,6 +483,8 @@ static const struct cli_command commands[] = {
         verb_status),
     TOP("top", MAINTENANCE, "[prefix]", "Show storage usage, write and read rates, clients and watchers", top_about,
         top_flags, verb_top),
+    TOP("console", MAINTENANCE, "", "Serve the status page to your browser, with your credentials", console_about,
+        console_flags, verb_console),
     TOP("history", MAINTENANCE, "<key>", "Show how a key changed, when, and who changed it", history_about,
         history_flags,
         verb_history),

@@ -2,6 +2,7 @@
 #include "base/cli/env_sanitize.h"
 #include "base/os/standard_fds.h"
 #include "base/violation.h"
+#include "cmd/kedgectl/local_member.h"
 #include "cmd/kedgectl/verbs.h"
 #include <signal.h>
 #include <unistd.h>
@@ -12,5 +13,7 @@ int main(int argc, char **argv)
     signal(SIGPIPE, SIG_IGN);
     violations_tolerate();
     env_sanitize_environment(environ);
-    return cli_main(&kedgectl, argc, argv, environ);
+    const int status = cli_main(&kedgectl, argc, argv, environ);
+    local_member_advise(status);
+    return status;
 }

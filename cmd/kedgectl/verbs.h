@@ -10,9 +10,9 @@ cli_run verb_endpoint_health, verb_endpoint_status, verb_endpoint_hashkv;
 cli_run verb_member_list, verb_member_add, verb_member_remove, verb_member_update, verb_member_promote,
     verb_member_replace, verb_move_leader;
 cli_run verb_backup_list, verb_backup_now, verb_backup_verify, verb_backup_status;
-cli_run verb_status, verb_top, verb_history, verb_quota_set, verb_quota_list, verb_quota_rm;
-extern const char status_about[];
-extern const struct cli_flag backup_now_flags[], status_flags[];
+cli_run verb_status, verb_top, verb_console, verb_history, verb_quota_set, verb_quota_list, verb_quota_rm;
+extern const char status_about[], top_about[], console_about[];
+extern const struct cli_flag backup_now_flags[], status_flags[], console_flags[];
 cli_run verb_make_mirror, verb_check_perf, verb_check_datascale, verb_check_kubernetes;
 cli_run verb_alarm_list, verb_alarm_disarm, verb_snapshot_save, verb_snapshot_status, verb_snapshot_restore,
     verb_version;

@@ -224,6 +224,11 @@ struct loop *client_loop(struct client *c)
     return c->loop;
 }
 
+const struct client_endpoint *client_first_endpoint(const struct client *c)
+{
+    return &c->endpoints[0];
+}
+
 void client_outlast_outages(struct client *c)
 {
     c->options.connect_wait_ms = 0;

@@ -29,6 +29,14 @@ struct client;
 struct client_call;
 struct tls_options;
 
+struct client_endpoint {
+    char *host;             /* or the path of a Unix socket */
+    int port;               /* -1 = Unix socket */
+    char *authority, *name; /* name: "host:port", or "unix:…" as it was given */
+    bool tls;
+    bool forbidden; /* client_may_use returned false */
+};
+
 struct client_metadata {
     const char *name; /* lower case */
     struct bytes value;
@@ -105,12 +113,16 @@ void client_set_metadata(struct client *client, const struct client_metadata *me
 void client_set_token(struct client *client, const char *token);
 /* No token could be obtained: the calls that wait for one fail with this status. */
 void client_fail_token(struct client *client, enum grpc_code code, const char *text);
+/* The current token, or "". It is valid until the loop runs again. */
+const char *client_token(const struct client *client);
 /* Discards the token, so that the next call fetches a new one. */
 void client_drop_token(struct client *client);
 struct loop *client_loop(struct client *client);
 /* Sets connect_wait_ms to 0, for commands that run until they are stopped and must survive a server restart. */
 void client_outlast_outages(struct client *client);
 
+/* The first of options.endpoints, parsed. The client owns it. */
+const struct client_endpoint *client_first_endpoint(const struct client *client);
 /* An endpoint that is connected ("127.0.0.1:2379", "unix:///path"); NULL = none. */
 const char *client_connected(const struct client *client);
 /* Describes the last connection error of each endpoint. NULL if no connection was attempted. */

@@ -12,14 +12,6 @@
 #include "grpc/pump.h"
 #include <nghttp2/nghttp2.h>
 
-struct client_endpoint {
-    char *host;             /* or the path of a Unix socket */
-    int port;               /* -1 = Unix socket */
-    char *authority, *name; /* name: "host:port", or "unix:…" as it was given */
-    bool tls;
-    bool forbidden; /* client_may_use returned false */
-};
-
 enum client_link_phase {
     LINK_IDLE,
     LINK_DIALING,

@@ -64,6 +64,11 @@ bool login_auth_is_off(const char *text)
     return strcmp(text, error_text(ERR_AUTH_NOT_ENABLED)) == 0;
 }
 
+bool login_is_refused(const char *text)
+{
+    return strcmp(text, error_text(ERR_AUTH_FAILED)) == 0 || strcmp(text, error_text(ERR_NO_PASSWORD_USER)) == 0;
+}
+
 static void on_fetched(struct client_call *call, enum grpc_code code, const char *text)
 {
     struct fetching *f = client_call_state(call);

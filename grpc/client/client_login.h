@@ -24,5 +24,7 @@ void login_apply(const struct login *login, struct client_options *options);
 bool login_renew(const char *cancel_reason, struct client *client);
 /* True if this error of Authenticate means that no token is needed. */
 bool login_auth_is_off(const char *error);
+/* True if this error of Authenticate means that the user or the password is wrong. */
+bool login_is_refused(const char *error);
 
 #endif

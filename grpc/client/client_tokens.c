@@ -35,6 +35,11 @@ void client_fail_token(struct client *c, enum grpc_code code, const char *text)
     }
 }
 
+const char *client_token(const struct client *c)
+{
+    return c->token == NULL ? "" : c->token;
+}
+
 void client_drop_token(struct client *c)
 {
     free(c->token);

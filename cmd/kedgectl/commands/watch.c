@@ -10,6 +10,7 @@
 #include "cmd/common/session.h"
 #include "cmd/kedgectl/commands/spawn.h"
 #include "cmd/kedgectl/commands/watch_args.h"
+#include "cmd/kedgectl/local_member.h"
 #include "cmd/kedgectl/verbs.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -487,5 +488,6 @@ int verb_watch(struct cli_call *call)
     /* Exit directly, because the thread that reads standard input may still be blocked. */
     printer_flush(&s.printer);
     fflush(stdout);
+    local_member_advise(status);
     _exit(status);
 }

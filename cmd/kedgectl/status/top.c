@@ -261,6 +261,19 @@ static int settle(struct top *top, struct cli_call *call)
     return 0;
 }
 
+const char top_about[] =
+    "Shows the number and size of live keys, and the writes and reads per second, for each group of keys, such as\n"
+    "/registry/pods/ or /registry/kyverno.io/admissionreports/. Reads are those served by the queried member; writes\n"
+    "are cluster-wide. Reads and writes are counted per resource type, not in finer detail.\n"
+    "\n"
+    "--by=clients lists the client connections of all members, busiest first. --by=watchers lists the watching\n"
+    "clients and their backlog. --by=events lists recent cluster events.\n"
+    "\n"
+    "On a terminal, the display refreshes continuously and shows the cluster's health. Press 1 to 5 to switch views\n"
+    "(view 1 has the findings and members), s to change the sort order, and q to quit. Set NO_COLOR to turn off\n"
+    "colors. If the output is not a terminal, or TERM is dumb, top takes two samples within a second and prints the\n"
+    "result.";
+
 int verb_top(struct cli_call *call)
 {
     struct top top = {0};

@@ -9,6 +9,7 @@
 #include "cmd/kedgeutl/data.h"
 #include "cmd/kedgeutl/init/init_config.h"
 #include "snapshot/s3/object_url.h"
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -196,28 +197,34 @@ static void translate_backups(const struct loading *l, const struct static_pod *
     }
 }
 
+/* The paths in the result are still those of the container. */
+static const char *read_pod(struct loading *l, struct static_pod *pod)
+{
+    const char *text, *error = site_source_read(l->arena, l->source.path, &text);
+    error = error != NULL ? error : static_pod_parse(l->arena, bytes_str(text), pod);
+    error = error != NULL ? error : add_pod_variables(l, pod);
+    if (error != NULL) {
+        return error;
+    }
+    unsetenv("KEDGE_BACKUP_DIR"); /* these would conflict with the pod's flags */
+    unsetenv("KEDGE_BACKUP_CREDENTIALS");
+    export_variables(l);
+    env_sanitize_arguments(pod->argc, pod->argv);
+    const char *file = config_file_of(l->arena, pod->argc, pod->argv, environ);
+    error = translate(l, pod, &file);
+    if (*file != '\0') {
+        pod->argv[pod->argc++] = arena_printf(l->arena, "--config-file=%s", file);
+    }
+    return error != NULL ? error : config_load_for_tool(l->config, pod->argc, pod->argv, environ);
+}
+
 static const char *load_for_pod(struct loading *l)
 {
     struct config *c = l->config;
     struct static_pod pod;
-    const char *text, *error = site_source_read(l->arena, l->source.path, &text);
-    error = error != NULL ? error : static_pod_parse(l->arena, bytes_str(text), &pod);
-    error = error != NULL ? error : add_pod_variables(l, &pod);
-    if (error != NULL) {
-        return error;
-    }
     const char *backup_dir = copy_variable(l->arena, "KEDGE_BACKUP_DIR");
     const char *credentials = copy_variable(l->arena, "KEDGE_BACKUP_CREDENTIALS");
-    unsetenv("KEDGE_BACKUP_DIR"); /* these would conflict with the pod's flags */
-    unsetenv("KEDGE_BACKUP_CREDENTIALS");
-    export_variables(l);
-    env_sanitize_arguments(pod.argc, pod.argv);
-    const char *file = config_file_of(l->arena, pod.argc, pod.argv, environ);
-    error = translate(l, &pod, &file);
-    if (*file != '\0') {
-        pod.argv[pod.argc++] = arena_printf(l->arena, "--config-file=%s", file);
-    }
-    error = error != NULL ? error : config_load_for_tool(c, pod.argc, pod.argv, environ);
+    const char *error = read_pod(l, &pod);
     error = error != NULL ? error : check_nested_mounts(l, &pod);
     struct config_tls *tls = &c->peer_tls;
     const char **paths[] = {&c->data_dir,           &c->wal_dir,           &tls->cert_file,       &tls->key_file,
@@ -329,4 +336,47 @@ const char *site_config_wal_dir_of(const struct site *site, const char *source)
     }
     const char *rest = path + strlen(top);
     return *rest == '\0' || strncmp(rest, "/damaged/", 9) == 0 ? site->config.wal_dir : "";
+}
+
+/* `pod` is NULL for a member that runs directly on the host. */
+static struct site_access access_of(const struct loading *l, const struct static_pod *pod)
+{
+    const struct config_tls *tls = &l->config->client_tls;
+    const struct url *url = &l->config->advertise_client_urls.items[0];
+    struct site_access found = {
+        .url = arena_printf(l->arena, "%s", url->text), .ca_file = "", .cert_file = "", .key_file = ""};
+    if (url->scheme == URL_HTTPS && *tls->trusted_ca_file != '\0') {
+        const bool has_own_pair = *tls->client_cert_file != '\0';
+        found.ca_file = tls->trusted_ca_file;
+        found.cert_file = has_own_pair ? tls->client_cert_file : tls->cert_file;
+        found.key_file = has_own_pair ? tls->client_key_file : tls->key_file;
+    }
+    const char **paths[] = {&found.ca_file, &found.cert_file, &found.key_file};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        if (pod != NULL && translate(l, pod, paths[i]) != NULL) {
+            return (struct site_access){0};
+        }
+        *paths[i] = arena_printf(l->arena, "%s", *paths[i]);
+    }
+    return found;
+}
+
+struct site_access site_config_access(struct arena *arena)
+{
+    struct config config = {0};
+    struct loading l = {.arena = arena, .config = &config};
+    struct site_access found = {0};
+    struct static_pod pod;
+    if (site_source_choose(arena, NULL, &l.source) != NULL || l.source.kind == SITE_ENVIRONMENT) {
+        const char *path = l.source.path;
+        found.unreadable = path != NULL && access(path, R_OK) != 0 && errno == EACCES ? path : NULL;
+        return found;
+    }
+    const bool is_pod = l.source.kind == SITE_MANIFEST;
+    if ((is_pod ? read_pod(&l, &pod) : load_for_host(&l)) == NULL && config.advertise_client_urls.count > 0) {
+        found = access_of(&l, is_pod ? &pod : NULL);
+    }
+    free(l.variables);
+    config_free(&config);
+    return found;
 }

@@ -1,4 +1,4 @@
-/* The settings of the member on this host, for `restore` and `recover`. */
+/* The settings of the member on this host, for `restore`, `recover` and kedgectl's advice. */
 #ifndef CMD_KEDGEUTL_CLUSTER_SITE_CONFIG_H
 #define CMD_KEDGEUTL_CLUSTER_SITE_CONFIG_H
 
@@ -22,5 +22,14 @@ struct site;
 const char *site_config_read(struct site *site, const struct cli_call *call);
 /* The member's --wal-dir if `source` is its data directory or was set aside in it; otherwise "". */
 const char *site_config_wal_dir_of(const struct site *site, const char *source);
+
+/* How a client reaches the member on this host, with the member's own certificate. */
+struct site_access {
+    const char *url;                            /* NULL if the settings are missing, ambiguous or unusable */
+    const char *ca_file, *cert_file, *key_file; /* "" = not needed */
+    const char *unreadable;                     /* the file with the settings, if this user may not read it */
+};
+/* The result is in the arena. The member's variables become this process's. */
+struct site_access site_config_access(struct arena *arena);
 
 #endif

@@ -200,7 +200,7 @@ static void add_detected(struct candidates *c, const struct service *service)
 const char *site_source_choose(struct arena *arena, const struct cli_call *call, struct site_source *out)
 {
     struct candidates c = {.arena = arena, .flags = ""};
-    const char *error = add_named(&c, call);
+    const char *error = call == NULL ? NULL : add_named(&c, call);
     if (error != NULL) {
         return error;
     }

@@ -15,7 +15,7 @@ struct site_source {
 };
 
 /* Takes the source that SITE_CONFIG_FLAGS or ETCD_CONFIG_FILE name, or else the only one on this host. Returns NULL or
- * the error. */
+ * the error. If `call` is NULL, only the host is searched. If the source is unreadable, *out still names it. */
 const char *site_source_choose(struct arena *arena, const struct cli_call *call, struct site_source *out);
 /* The shell-quoted flag that selects this source. */
 const char *site_source_flag(struct arena *arena, const struct site_source *source);

@@ -136,6 +136,16 @@ void console_page(const Kedgepb__Overview *overview, bool can_log_in, struct buf
     arena_free(&arena);
 }
 
+void console_hide_login(struct buffer *page)
+{
+    static const char offer[] = "\" data-access=\"login\">", hidden[] = "\" data-access=\"fixed\">";
+    _Static_assert(sizeof offer == sizeof hidden, "the attribute is replaced in place");
+    void *found = page->len == 0 ? NULL : memmem(page->data, page->len, offer, sizeof offer - 1);
+    if (found != NULL) {
+        memcpy(found, hidden, sizeof hidden - 1);
+    }
+}
+
 void console_guide(struct buffer *out)
 {
     struct page p = {.out = out};

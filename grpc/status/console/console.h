@@ -16,5 +16,7 @@ void console_guide(struct buffer *out);
 
 /* The Content-Security-Policy of both pages. It allows only their own style sheet and script. */
 const char *console_policy(struct arena *arena);
+/* Removes the offer to log in from a member's page, for a proxy whose credentials are fixed. */
+void console_hide_login(struct buffer *page);
 
 #endif
