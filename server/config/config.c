@@ -270,6 +270,17 @@ const char *config_load_for_tool(struct config *c, int argc, char **argv, char *
     return error == NULL ? NULL : without_secrets(c, error);
 }
 
+const char *config_load_text(struct config *c, struct bytes text)
+{
+    *c = (struct config){0};
+    struct flags_given given = {.file = true, .set = arena_zalloc(&c->arena, flag_count)};
+    given.values = arena_zalloc(&c->arena, flag_count * sizeof *given.values);
+    flags_set_defaults(c, true);
+    const char *error = flags_from_text(c, "", text, &given);
+    error = error != NULL ? error : config_validate(c, &given, true);
+    return error == NULL ? NULL : without_secrets(c, error);
+}
+
 int config_load(struct config *c, int argc, char **argv, char **env)
 {
     *c = (struct config){0};

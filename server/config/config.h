@@ -158,6 +158,8 @@ void config_free(struct config *c);
 /* Reads a member's command line and environment as config_load does, but prints no usage and opens no log output.
  * Returns NULL or the error. Call config_free in either case. */
 const char *config_load_for_tool(struct config *c, int argc, char **argv, char **env);
+/* The same for the text of a configuration file that is meant for another host. Fills in no dependent defaults. */
+const char *config_load_text(struct config *c, struct bytes text);
 /* The configuration file that the command line or the environment names, or "". */
 const char *config_file_of(struct arena *arena, int argc, char **argv, char **env);
 

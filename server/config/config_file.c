@@ -43,7 +43,7 @@ static struct type type_of(const struct flag_info *flag)
     case FLAG_UINT32:
         return (struct type){YAML_NUMBER, "uint32", "an integer from 0 to 4294967295, without quotes"};
     case FLAG_STRINGS:
-        if (strcmp(flag->name, "host-whitelist") != 0) {
+        if (file_keys_takes_list(flag)) {
             return (struct type){YAML_LIST, "[]string", "a list such as [a, b]"};
         }
         break;
@@ -263,8 +263,7 @@ static bool sounds_restrictive(const char *section, const char *name)
     return contains_any(section, sections) && contains_any(name, restrictions) && !contains_any(name, relaxations);
 }
 
-/* Returns the key or keys that an unknown one was probably meant to be, or NULL. */
-static const char *intended_key(struct arena *arena, const char *above, const char *name)
+const char *flags_intended_key(struct arena *arena, const char *above, const char *name)
 {
     const char *path = file_keys_nearest(above, name, false);
     if (path != NULL) {
@@ -287,7 +286,7 @@ static const char *take_unknown(struct reading *r, const char *above, const stru
             "the key %s in line %zu is not supported, and ignoring it could weaken security: correct or remove it",
             path, item->line);
     }
-    const char *intended = intended_key(arena, above, name);
+    const char *intended = flags_intended_key(arena, above, name);
     if (intended == NULL || strcasecmp(intended, path) == 0) {
         log_warn("unknown key in the configuration file", log_str("key", path));
     } else {
@@ -395,28 +394,6 @@ static const char *take_map(struct reading *r, const char *above, const struct y
     return error;
 }
 
-/* Finds tabs, no-break spaces and code fences, which come from copying text. The parser's errors do not name them. */
-static const char *strange_line(struct arena *arena, struct bytes text)
-{
-    for (size_t line = 1; text.len > 0; line++) {
-        const uint8_t *end = memchr(text.data, '\n', text.len);
-        size_t len = end == NULL ? text.len : (size_t)(end + 1 - text.data), blanks = 0;
-        while (blanks < len && text.data[blanks] == ' ') {
-            blanks++;
-        }
-        const char *what =
-            blanks < len && text.data[blanks] == '\t'     ? "begins with a tab: indent YAML with spaces"
-            : memmem(text.data, len, "\u00a0", 2) != NULL ? "has a no-break space instead of a normal space"
-            : bytes_has_prefix(text, bytes_str("```"))    ? "is a Markdown code fence, not part of the configuration"
-                                                          : NULL;
-        if (what != NULL) {
-            return arena_printf(arena, "line %zu %s", line, what);
-        }
-        text = bytes_skip(text, len);
-    }
-    return "";
-}
-
 const char *flags_from_text(struct config *c, const char *path, struct bytes text, struct flags_given *given)
 {
     struct reading r = {.config = c, .given = given, .line = 1};
@@ -424,7 +401,7 @@ const char *flags_from_text(struct config *c, const char *path, struct bytes tex
     const char *error = yaml_parse(&file, &c->arena, text);
     if (error != NULL) {
         log_warn("failed to read the configuration file", log_str("path", path),
-                 log_str("advice", strange_line(&c->arena, text)));
+                 log_str("advice", yaml_strange_line(&c->arena, text)));
         return error;
     }
     if (file.root->kind == YAML_MAP) {

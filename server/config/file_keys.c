@@ -127,6 +127,11 @@ const char *file_keys_path(const struct flag_info *flag)
     return flag == &file_keys_client_allowed_cn ? CLIENT_ALLOWED_CN : flag->name;
 }
 
+bool file_keys_takes_list(const struct flag_info *flag)
+{
+    return flag->type == FLAG_STRINGS && strcmp(flag->name, "host-whitelist") != 0;
+}
+
 /* --- what an unknown key may have meant --------------------------------------------------------------------------- */
 
 static const char *last_name(const char *path)

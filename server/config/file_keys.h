@@ -13,6 +13,7 @@ const char *file_keys_section(const char *path);
 /* Returns NULL for an unknown key. */
 const struct flag_info *file_keys_flag(const char *path);
 const char *file_keys_path(const struct flag_info *flag);
+bool file_keys_takes_list(const struct flag_info *flag);
 
 /* Names the flag's key for a user who wrote `name` in the map at the path `above`. If that leaves open whether the
  * setting is for clients or for peers, it names both keys. Returns NULL if the flag has no key. */

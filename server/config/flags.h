@@ -125,6 +125,8 @@ const char *flags_from_environment(struct config *c, char **env, struct flags_gi
 const char *flags_from_file(struct config *c, const char *path, struct flags_given *given);
 /* Like flags_from_file, for the file's contents. path is used only in log messages. */
 const char *flags_from_text(struct config *c, const char *path, struct bytes text, struct flags_given *given);
+/* Returns the key or keys that an unknown one in the map at the path `above` was probably meant to be, or NULL. */
+const char *flags_intended_key(struct arena *arena, const char *above, const char *name);
 /* Returns the path from --config-file or its environment variable, or "" if neither is set. */
 const char *flags_file(const struct config *c, char **env);
 

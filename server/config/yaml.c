@@ -141,6 +141,9 @@ static void finish_map(struct parsing *p, struct yaml_value *map)
     qsort(sorted, map->count, sizeof *sorted, compare_items);
     for (size_t i = 0; i < map->count; i++) {
         struct yaml_item item = *sorted[i];
+        if (n > 0 && !kept[n - 1].merged && strcmp(item.key, kept[n - 1].key) == 0) {
+            item.earlier_line = kept[n - 1].line;
+        }
         for (; n > 0 && replaces(&item, &kept[n - 1]); n--) {
             const struct yaml_value *own = kept[n - 1].merged ? kept[n - 1].overridden : kept[n - 1].value;
             if (item.merged && own != NULL && !same(own, item.value)) {
@@ -202,6 +205,7 @@ static void read_map(struct parsing *p, struct yaml_value *map, size_t depth)
         struct yaml_item item = read_node(p, depth);
         item.key = key.value->written;
         item.line = key.line;
+        item.key_is_truth = key.value->kind == YAML_TRUTH;
         if (merges) {
             merge(p, map, &item);
         } else {
@@ -289,7 +293,47 @@ static bool read_document(struct parsing *p, struct yaml_item *out)
     return true;
 }
 
-const char *yaml_parse(struct yaml_file *file, struct arena *arena, struct bytes text)
+const char *yaml_strange_line(struct arena *arena, struct bytes text)
+{
+    for (size_t line = 1; text.len > 0; line++) {
+        const uint8_t *end = memchr(text.data, '\n', text.len);
+        size_t len = end == NULL ? text.len : (size_t)(end + 1 - text.data), blanks = 0;
+        while (blanks < len && text.data[blanks] == ' ') {
+            blanks++;
+        }
+        const char *what =
+            blanks < len && text.data[blanks] == '\t'     ? "begins with a tab: indent YAML with spaces"
+            : memmem(text.data, len, "\u00a0", 2) != NULL ? "has a no-break space instead of a normal space"
+            : bytes_has_prefix(text, bytes_str("```"))    ? "is a Markdown code fence, not part of the configuration"
+                                                          : NULL;
+        if (what != NULL) {
+            return arena_printf(arena, "line %zu %s", line, what);
+        }
+        text = bytes_skip(text, len);
+    }
+    return "";
+}
+
+/* etcd's errors name the line before the enclosing map, or none. This names the line with the problem. */
+static const char *strict_error(const struct parsing *p, struct bytes text)
+{
+    const yaml_parser_t *parser = &p->parser;
+    const char *problem = p->error + strlen(ERROR_PREFIX), *strange = yaml_strange_line(p->arena, text);
+    if (parser->error == YAML_NO_ERROR) {
+        return problem;
+    }
+    problem = strncmp(problem, "line ", 5) == 0 ? strchr(problem, ':') + 2 : problem;
+    const bool from_start = parser->context != NULL &&
+                            (strstr(parser->context, "flow") != NULL || strstr(parser->context, "quoted") != NULL ||
+                             strstr(parser->context, "simple key") != NULL);
+    size_t line = (from_start ? parser->context_mark.line : parser->problem_mark.line) + 1;
+    for (size_t i = 0; parser->error == YAML_READER_ERROR && i < parser->problem_offset && i < text.len; i++) {
+        line += text.data[i] == '\n';
+    }
+    return arena_printf(p->arena, "line %zu: %s%s%s", line, problem, *strange == '\0' ? "" : "; ", strange);
+}
+
+static const char *parse(struct yaml_file *file, struct arena *arena, struct bytes text, bool strict)
 {
     struct parsing p = {.arena = arena};
     if (yaml_parser_initialize(&p.parser) == 0) {
@@ -304,8 +348,23 @@ const char *yaml_parse(struct yaml_file *file, struct arena *arena, struct bytes
     const char *error = p.error; /* etcd does not look past the first document, so a later one may be invalid */
     while (read_document(&p, &document)) {
         append(&p, rest, document);
+        if (strict && error == NULL && document.value->kind != YAML_NULL) {
+            error = arena_printf(arena, "line %zu: a second YAML document starts here; remove the --- above",
+                                 document.line);
+        }
     }
+    error = strict && p.error != NULL ? strict_error(&p, text) : error;
     yaml_event_delete(&p.event);
     yaml_parser_delete(&p.parser);
     return error;
+}
+
+const char *yaml_parse(struct yaml_file *file, struct arena *arena, struct bytes text)
+{
+    return parse(file, arena, text, false);
+}
+
+const char *yaml_parse_strictly(struct yaml_file *file, struct arena *arena, struct bytes text)
+{
+    return parse(file, arena, text, true);
 }

@@ -29,9 +29,11 @@ struct yaml_item {
     const char *key; /* "" in a list */
     const struct yaml_value *value;
     size_t line;
-    bool alias;   /* the value is written as an alias */
-    bool merged;  /* the item came from a merge key */
-    bool repeats; /* the previous item has the same key */
+    size_t earlier_line; /* where the map itself has set this key before, or 0 */
+    bool key_is_truth;   /* the key is a word such as no, which has become "false" */
+    bool alias;          /* the value is written as an alias */
+    bool merged;         /* the item came from a merge key */
+    bool repeats;        /* the previous item has the same key */
     /* The value that a merge key replaced, if the map had set this key to something else on an earlier line. etcd lets
      * the merge key win, although the YAML specification does not. */
     const struct yaml_value *overridden;
@@ -45,5 +47,10 @@ struct yaml_file {
 /* Returns NULL, or an error with the line number. Errors never quote the text, which may contain a password. The tree
  * lives in the arena. */
 const char *yaml_parse(struct yaml_file *file, struct arena *arena, struct bytes text);
+/* For files that etcd never reads: refuses a second document, and every error starts with "line N: ". */
+const char *yaml_parse_strictly(struct yaml_file *file, struct arena *arena, struct bytes text);
+/* Finds tabs, no-break spaces and code fences, which come from copying text. The parser's errors do not name them.
+ * Returns "" if there are none. */
+const char *yaml_strange_line(struct arena *arena, struct bytes text);
 
 #endif

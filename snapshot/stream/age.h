@@ -41,6 +41,8 @@ struct age_keys {
 
 /* A new key pair, as age-keygen prints it. Both strings are in the arena. */
 void age_key_generate(struct arena *arena, const char **identity, const char **recipient);
+/* The public key of an identity, in the arena. */
+const char *age_recipient_of(struct arena *arena, const uint8_t secret[AGE_KEY_BYTES]);
 /* Parses "age1…,age1…". Returns NULL, or an error text in the arena. */
 const char *age_recipients_parse(struct arena *arena, const char *text, struct age_recipients *out);
 /* Parses an identity file: one key per line, skipping empty lines and # comments. Returns NULL or an error text, which

@@ -57,13 +57,19 @@ static const char *format_key(struct arena *arena, const char *kind, const uint8
     return arena_printf(arena, "%s1%s", kind, digits);
 }
 
+const char *age_recipient_of(struct arena *arena, const uint8_t secret[AGE_KEY_BYTES])
+{
+    uint8_t public_key[AGE_KEY_BYTES];
+    age_public_of(secret, public_key);
+    return format_key(arena, "age", public_key);
+}
+
 void age_key_generate(struct arena *arena, const char **identity, const char **recipient)
 {
-    uint8_t secret[AGE_KEY_BYTES], public_key[AGE_KEY_BYTES];
+    uint8_t secret[AGE_KEY_BYTES];
     age_random(secret, sizeof secret);
-    age_public_of(secret, public_key);
     *identity = format_key(arena, "AGE-SECRET-KEY-", secret);
-    *recipient = format_key(arena, "age", public_key);
+    *recipient = age_recipient_of(arena, secret);
 }
 
 /* Parses `kind`, "1" and the Bech32 data, which must all be in the letter case of `kind`. */

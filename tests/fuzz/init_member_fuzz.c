@@ -12,11 +12,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const char *text = arena_printf(&arena, "%.*s", (int)size, size == 0 ? "" : (const char *)data);
     if (init_member_parse(&arena, text, &member) == NULL) { /* what init accepts, --renew must read back */
         CHECK(init_members_append(&arena, &members, &member) == NULL);
-        const char *file = init_config_member(&arena, &members, &member, false, &(struct init_shared){.yaml = ""});
-        CHECK(init_config_parse(&arena, bytes_str(file), &again) == NULL);
+        struct init_cluster cluster = {.members = members};
+        member.config_dir = INIT_CONFIG_DIR;
+        const struct init_settings settings = init_config_settings(&arena, &cluster, &member, "new", "");
+        const char *file = init_config_member(&arena, &settings);
+        CHECK(init_config_parse(&arena, file, &again) == NULL);
         CHECK(strcmp(member.name, again.name) == 0 && url_list_equal(&member.client_urls, &again.client_urls) &&
               url_list_equal(&member.peer_urls, &again.peer_urls));
-    } else if (init_config_parse(&arena, bytes_of(data, size), &member) == NULL) {
+    } else if (init_config_parse(&arena, text, &member) == NULL) {
         CHECK(init_members_append(&arena, &members, &member) == NULL);
     }
     CHECK(members.count == 0 || init_members_append(&arena, &members, &member) != NULL);

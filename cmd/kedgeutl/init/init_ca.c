@@ -10,7 +10,7 @@
 #include <openssl/x509v3.h>
 #include <time.h>
 
-enum { DAY_S = 86400, CLOCK_SKEW_S = 3600 };
+enum { CLOCK_SKEW_S = 3600 };
 
 static EVP_PKEY *new_key(void)
 {
@@ -29,11 +29,16 @@ static const char *text_of(struct arena *arena, BIO *memory)
     return text;
 }
 
-static void add_certificate(struct init_tree *tree, const char *directory, const char *name, const X509 *certificate)
+const char *init_certificate_pem(struct arena *arena, const X509 *certificate)
 {
     BIO *out = BIO_new(BIO_s_mem());
     CHECK(out != NULL && PEM_write_bio_X509(out, certificate) == 1);
-    init_tree_add(tree, directory, name, INIT_PUBLIC, text_of(tree->arena, out));
+    return text_of(arena, out);
+}
+
+static void add_certificate(struct init_tree *tree, const char *directory, const char *name, const X509 *certificate)
+{
+    init_tree_add(tree, directory, name, INIT_PUBLIC, init_certificate_pem(tree->arena, certificate));
 }
 
 static void add_key(struct init_tree *tree, const char *directory, const char *name, const EVP_PKEY *key)
@@ -50,7 +55,7 @@ static const char *date_of(struct arena *arena, const struct tm *utc)
 
 static time_t issued_expiry(const struct init_ca *ca)
 {
-    return time(NULL) + (time_t)ca->days * DAY_S;
+    return time(NULL) + (time_t)ca->days * INIT_DAY_S;
 }
 
 const char *init_ca_issued_expiry(const struct init_ca *ca, struct arena *arena)
@@ -87,7 +92,7 @@ static int age_s(const X509 *certificate)
 {
     int days = 0, seconds = 0;
     ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(certificate), NULL);
-    return days < 0 || seconds < 0 ? 0 : days < INT_MAX / DAY_S - 1 ? days * DAY_S + seconds : INT_MAX;
+    return days < 0 || seconds < 0 ? 0 : days < INT_MAX / INIT_DAY_S - 1 ? days * INIT_DAY_S + seconds : INT_MAX;
 }
 
 /* Members take the CA whose validity starts last for the new one, so it is backdated less than the old one. */
@@ -112,22 +117,23 @@ void init_ca_create_successor(struct init_ca *ca, const struct init_ca *old, str
 
 static const char *read_pair(struct init_ca *ca, struct arena *arena, const char *cert_path, const char *key_path)
 {
-    char no_password[] = ""; /* keeps OpenSSL from prompting */
     FILE *file = fopen(cert_path, "re");
     if (file == NULL) {
         return arena_printf(arena, "cannot read the CA certificate %s: %s", cert_path, strerror(errno));
     }
-    ca->certificate = PEM_read_X509(file, NULL, NULL, no_password);
+    ca->certificate = PEM_read_X509(file, NULL, NULL, INIT_NO_PASSWORD);
     fclose(file);
     if (ca->certificate == NULL) {
         return arena_printf(arena, "%s is not a PEM certificate", cert_path);
     }
     file = fopen(key_path, "re");
     if (file == NULL) {
-        return arena_printf(arena, "cannot read the CA key %s: %s; put it back to issue certificates", key_path,
-                            strerror(errno));
+        const int error = errno;
+        ca->missing_key = arena_printf(arena, "cannot read the CA key %s: %s; put it back to issue certificates",
+                                       key_path, strerror(error));
+        return error == ENOENT ? NULL : ca->missing_key;
     }
-    ca->key = PEM_read_PrivateKey(file, NULL, NULL, no_password);
+    ca->key = PEM_read_PrivateKey(file, NULL, NULL, INIT_NO_PASSWORD);
     fclose(file);
     return ca->key != NULL ? NULL : arena_printf(arena, "%s is not an unencrypted PEM private key", key_path);
 }
@@ -140,24 +146,37 @@ const char *init_ca_load(struct init_ca *ca, struct arena *arena, const char *di
     if (error != NULL) {
         return error;
     }
-    if (X509_check_private_key(ca->certificate, ca->key) != 1) {
+    if (ca->key != NULL && X509_check_private_key(ca->certificate, ca->key) != 1) {
         return arena_printf(arena, "%s is not the key of %s", key_path, cert_path);
     }
     struct tm utc;
     const ASN1_TIME *not_after = X509_get0_notAfter(ca->certificate);
     if (X509_check_ca(ca->certificate) != 1 || X509_self_signed(ca->certificate, 1) != 1 ||
-        X509_get0_subject_key_id(ca->certificate) == NULL || !EVP_PKEY_is_a(ca->key, "EC") ||
+        X509_get0_subject_key_id(ca->certificate) == NULL || !EVP_PKEY_is_a(X509_get0_pubkey(ca->certificate), "EC") ||
         ASN1_TIME_to_tm(not_after, &utc) != 1) {
         return arena_printf(arena, "%s is not a self-signed ECDSA CA, as init creates it", cert_path);
     }
-    if (ASN1_TIME_cmp_time_t(not_after, issued_expiry(ca)) <= 0) {
+    return NULL;
+}
+
+bool init_ca_lasts(const struct init_ca *ca, const X509 *certificate)
+{
+    const time_t days = ca->days > INIT_RENEW_DAYS ? ca->days : INIT_RENEW_DAYS;
+    return ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), time(NULL) + days * INIT_DAY_S) > 0;
+}
+
+void init_ca_set_days(struct init_ca *ca, struct arena *arena, int days)
+{
+    ca->days = days;
+    if (ca->key != NULL && !init_ca_lasts(ca, ca->certificate)) {
+        struct tm utc;
+        CHECK(ASN1_TIME_to_tm(X509_get0_notAfter(ca->certificate), &utc) == 1);
         /* It keeps its start, or it would look newer than its successor in a rotation. */
         X509 *extended = self_sign(X509_get_subject_name(ca->certificate), ca->key, age_s(ca->certificate));
         X509_free(ca->certificate);
         ca->certificate = extended;
         ca->old_expiry = date_of(arena, &utc);
     }
-    return NULL;
 }
 
 void init_ca_free(struct init_ca *ca)
@@ -166,22 +185,14 @@ void init_ca_free(struct init_ca *ca)
     EVP_PKEY_free(ca->key);
 }
 
-const char *init_ca_subject(const struct init_ca *ca, struct arena *arena)
+const char *init_certificate_subject(struct arena *arena, const X509 *certificate)
 {
     BIO *out = BIO_new(BIO_s_mem());
-    CHECK(out != NULL && X509_NAME_print_ex(out, X509_get_subject_name(ca->certificate), 0, XN_FLAG_RFC2253) >= 0);
+    CHECK(out != NULL && X509_NAME_print_ex(out, X509_get_subject_name(certificate), 0, XN_FLAG_RFC2253) >= 0);
     return text_of(arena, out);
 }
 
 /* --- issuing certificates ----------------------------------------------------------------------------------------- */
-
-void init_ca_add_trusted(const struct init_ca *ca, struct init_tree *tree, const char *directory)
-{
-    BIO *out = BIO_new(BIO_s_mem());
-    CHECK(out != NULL && PEM_write_bio_X509(out, ca->certificate) == 1);
-    CHECK(ca->also_trusted == NULL || PEM_write_bio_X509(out, ca->also_trusted) == 1);
-    init_tree_add(tree, directory, "ca.crt", INIT_PUBLIC, text_of(tree->arena, out));
-}
 
 static void issue(const struct init_ca *ca, struct init_tree *tree, const char *directory, const char *file,
                   const char *common_name, const char *alt_names)
@@ -198,7 +209,6 @@ static void issue(const struct init_ca *ca, struct init_tree *tree, const char *
     EVP_PKEY *key = new_key();
     X509_NAME *subject = x509_subject(NULL, common_name);
     X509 *certificate = x509_issue(subject, key, &profile, ca->certificate, ca->key);
-    init_ca_add_trusted(ca, tree, directory);
     add_certificate(tree, directory, arena_printf(tree->arena, "%s.crt", file), certificate);
     add_key(tree, directory, arena_printf(tree->arena, "%s.key", file), key);
     X509_free(certificate);
@@ -233,7 +243,7 @@ void init_ca_issue_member(const struct init_ca *ca, struct init_tree *tree, cons
           arena_printf(arena, "%.*s", (int)strlen(names) - 2, names + 1));
 }
 
-void init_ca_issue_admin(const struct init_ca *ca, struct init_tree *tree, const char *directory)
+void init_ca_issue_client(const struct init_ca *ca, struct init_tree *tree, const char *directory, const char *user)
 {
-    issue(ca, tree, directory, "client", "root", NULL);
+    issue(ca, tree, directory, "client", user, NULL);
 }

@@ -1,90 +1,11 @@
-/* Formats and reads the configuration files of `kedgeutl init`. */
+/* Formats the configuration files of `kedgeutl init`, and reads a member's kedge.yaml back. */
 #include "cmd/kedgeutl/init/init_config.h"
 
-#include "base/check.h"
-#include "base/os/read_file.h"
-#include "base/text/gotext.h"
 #include "base/text/shell.h"
-#include "cmd/kedgeutl/init/init_ca.h"
-#include "server/config/yaml.h"
 #include "snapshot/s3/object_url.h"
-#include <dirent.h>
-#include <errno.h>
-#include <inttypes.h>
-#include <openssl/rand.h>
-#include <stdlib.h>
+#include <openssl/sha.h>
 
-#define SHARED_HEADING "# The rest is the same on all members. `kedgeutl init --add` copies it from this line on."
-#define MAX_FILE_BYTES ((size_t)128 << 10)
-
-/* Frees the buffer. */
-static const char *finish(struct arena *arena, struct buffer *text)
-{
-    const char *copy = arena_printf(arena, "%.*s", (int)text->len, text->len == 0 ? "" : (const char *)text->data);
-    buffer_free(text);
-    return copy;
-}
-
-static bool uses_unit(const char *yaml)
-{
-    return strstr(yaml, "\"" INIT_CONFIG_DIR "/member.crt\"") != NULL && strstr(yaml, "\"" INIT_DATA_DIR "\"") != NULL;
-}
-
-/* --- writing ------------------------------------------------------------------------------------------------------ */
-
-/* For printable ASCII, Go's quoting is also YAML's. Quotes keep a name such as "no" or "010" a string. */
-static void put(struct arena *arena, struct buffer *out, const char *key, const char *value)
-{
-    buffer_printf(out, "%s: %s\n", key, gotext_quoted(arena, value));
-}
-
-static void put_tls(struct arena *arena, struct buffer *out, const char *section, const char *config_dir)
-{
-    buffer_printf(out, "\n%s:\n", section);
-    put(arena, out, "  cert-file", arena_printf(arena, "%s/member.crt", config_dir));
-    put(arena, out, "  key-file", arena_printf(arena, "%s/member.key", config_dir));
-    put(arena, out, "  trusted-ca-file", arena_printf(arena, "%s/ca.crt", config_dir));
-    buffer_printf(out, "  client-cert-auth: true\n");
-}
-
-static const char *environment_file(struct arena *arena, const struct init_settings *settings)
-{
-    const char *credentials = "\n# Credentials for the backup bucket.\n#AWS_ACCESS_KEY_ID=\n#AWS_SECRET_ACCESS_KEY=\n";
-    return arena_printf(arena, "# The environment of kedge.service.\nETCD_CONFIG_FILE=%s\n%s",
-                        shell_quote(arena, arena_printf(arena, "%s/kedge.yaml", settings->config_dir)),
-                        object_url_is_remote(settings->backup_dir) ? credentials : "");
-}
-
-struct init_shared init_config_shared(struct arena *arena, const struct init_settings *settings)
-{
-    uint64_t random[2];
-    CHECK(RAND_bytes((unsigned char *)random, sizeof random) == 1);
-    struct buffer out = {0};
-    buffer_printf(&out, SHARED_HEADING "\n");
-    put(arena, &out, "cluster-name", settings->cluster_name);
-    put(arena, &out, "initial-cluster-token",
-        arena_printf(arena, "%s-%016" PRIx64 "%016" PRIx64, settings->cluster_name, random[0], random[1]));
-    put(arena, &out, "data-dir", settings->data_dir);
-    buffer_printf(&out, "# A member without data bootstraps a new cluster only while this file exists.\n");
-    put(arena, &out, "bootstrap-file", arena_printf(arena, "%s/" INIT_BOOTSTRAP_FILE, settings->config_dir));
-    put_tls(arena, &out, "client-transport-security", settings->config_dir);
-    put_tls(arena, &out, "peer-transport-security", settings->config_dir);
-    buffer_printf(&out, "  allowed-cn: [" INIT_MEMBER_CN "] # keeps client certificates off the peer port\n");
-    if (*settings->backup_dir != '\0') {
-        buffer_printf(&out, "\n");
-        put(arena, &out, "backup-dir", settings->backup_dir);
-        put(arena, &out, "backup-encrypt", settings->backup_recipient);
-        put(arena, &out, "backup-compress", "zstd");
-        put(arena, &out, "backup-schedule", "@hourly");
-        put(arena, &out, "backup-log", "30s");
-    }
-    buffer_printf(&out, "\n# Kubernetes compacts the history itself. With other clients, uncomment this.\n"
-                        "#auto-compaction-retention: \"1h\"\n"
-                        "# Serves metrics, health checks and the status page without a certificate.\n"
-                        "#listen-metrics-urls: \"http://127.0.0.1:2381\"\n");
-    const char *yaml = finish(arena, &out);
-    return (struct init_shared){yaml, environment_file(arena, settings), uses_unit(yaml)};
-}
+/* --- a member's settings ------------------------------------------------------------------------------------------ */
 
 /* A member cannot listen on a host name, so it listens on all addresses. [::] accepts IPv4 too. */
 static const char *listen_url(struct arena *arena, const struct url *url)
@@ -92,29 +13,125 @@ static const char *listen_url(struct arena *arena, const struct url *url)
     return url_can_bind(url) ? url->text : arena_printf(arena, "https://[::]:%u", url->port);
 }
 
-const char *init_config_member(struct arena *arena, const struct init_members *members,
-                               const struct init_member *member, bool joins, const struct init_shared *shared)
+static const char *initial_cluster(struct arena *arena, const struct init_members *members)
 {
-    struct buffer cluster = {0}, out = {0};
+    struct buffer out = {0};
     for (size_t i = 0; i < members->count; i++) {
         const struct init_member *each = &members->items[i];
         for (size_t k = 0; k < each->peer_urls.count; k++) {
-            buffer_printf(&cluster, "%s%s=%s", cluster.len == 0 ? "" : ",", each->name, each->peer_urls.items[k].text);
+            buffer_printf(&out, "%s%s=%s", out.len == 0 ? "" : ",", each->name, each->peer_urls.items[k].text);
         }
     }
-    buffer_printf(&out, "# Written by `kedgeutl init`. `man kedge` describes the settings.\n");
-    put(arena, &out, "name", member->name);
-    if (!url_can_bind(&member->peer_urls.items[0])) {
-        buffer_printf(&out, "# On a kernel without IPv6, replace [::] with 0.0.0.0.\n");
+    return init_text_of(arena, &out);
+}
+
+struct init_settings init_config_settings(struct arena *arena, const struct init_cluster *cluster,
+                                          const struct init_member *member, const char *state, const char *recipient)
+{
+    struct init_settings given = {0}, all = {0};
+    init_settings_put_all(arena, &given, &cluster->settings);
+    init_settings_put_all(arena, &given, &member->own);
+    const bool backups = *init_settings_text(&given, "backup-dir") != '\0';
+    const char *certificate = arena_printf(arena, "%s/member.crt", member->config_dir);
+    const char *key = arena_printf(arena, "%s/member.key", member->config_dir);
+    const char *ca = arena_printf(arena, "%s/ca.crt", member->config_dir);
+    const char *const defaults[][2] = {
+        {"name", member->name},
+        {"listen-client-urls", listen_url(arena, &member->client_urls.items[0])},
+        {"advertise-client-urls", url_list_text(arena, &member->client_urls)},
+        {"listen-peer-urls", listen_url(arena, &member->peer_urls.items[0])},
+        {"initial-advertise-peer-urls", url_list_text(arena, &member->peer_urls)},
+        {"initial-cluster", initial_cluster(arena, &cluster->members)},
+        {"initial-cluster-state", state},
+        {"cluster-name", ""},
+        {INIT_TOKEN, ""},
+        {"data-dir", INIT_DATA_DIR},
+        {"bootstrap-file", arena_printf(arena, "%s/" INIT_BOOTSTRAP_FILE, member->config_dir)},
+        {"client-transport-security.cert-file", certificate},
+        {"client-transport-security.key-file", key},
+        {"client-transport-security.trusted-ca-file", ca},
+        {"client-transport-security.client-cert-auth", "true"},
+        {"peer-transport-security.cert-file", certificate},
+        {"peer-transport-security.key-file", key},
+        {"peer-transport-security.trusted-ca-file", ca},
+        {"peer-transport-security.client-cert-auth", "true"},
+        {"peer-transport-security.allowed-cn", INIT_MEMBER_CN}, /* keeps client certificates off the peer port */
+        {"backup-dir", ""},
+        {"backup-encrypt", recipient},
+        {"backup-compress", "zstd"},
+        {"backup-schedule", "@hourly"},
+        {"backup-log", "30s"},
+    };
+    for (size_t i = 0; i < sizeof defaults / sizeof defaults[0]; i++) {
+        if (backups || !bytes_has_prefix(bytes_str(defaults[i][0]), bytes_str("backup-"))) {
+            init_settings_put_text(arena, &all, defaults[i][0], defaults[i][1]);
+        }
     }
-    put(arena, &out, "listen-client-urls", listen_url(arena, &member->client_urls.items[0]));
-    put(arena, &out, "advertise-client-urls", url_list_text(arena, &member->client_urls));
-    put(arena, &out, "listen-peer-urls", listen_url(arena, &member->peer_urls.items[0]));
-    put(arena, &out, "initial-advertise-peer-urls", url_list_text(arena, &member->peer_urls));
-    put(arena, &out, "initial-cluster", finish(arena, &cluster));
-    put(arena, &out, "initial-cluster-state", joins ? "existing" : "new");
-    buffer_printf(&out, "\n%s", shared->yaml);
-    return finish(arena, &out);
+    init_settings_put_all(arena, &all, &given);
+    return all;
+}
+
+bool init_config_uses_unit(const struct init_member *member)
+{
+    return strcmp(member->config_dir, INIT_CONFIG_DIR) == 0 &&
+           strcmp(init_settings_text(&member->settings, "data-dir"), INIT_DATA_DIR) == 0;
+}
+
+/* --- writing ------------------------------------------------------------------------------------------------------ */
+
+static const char *with_checksum(struct arena *arena, const char *text)
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    struct buffer out = {0};
+    SHA256((const uint8_t *)text, strlen(text), digest);
+    buffer_printf(&out, "# sha256 ");
+    for (size_t i = 0; i < sizeof digest; i++) {
+        buffer_printf(&out, "%02x", digest[i]);
+    }
+    buffer_printf(&out, "\n%s", text);
+    return init_text_of(arena, &out);
+}
+
+const char *init_config_body(const char *text)
+{
+    text += strcspn(text, "\n");
+    return text + (*text == '\n');
+}
+
+bool init_config_is_edited(struct arena *arena, const char *text)
+{
+    return strcmp(text, with_checksum(arena, init_config_body(text))) != 0;
+}
+
+const char *init_config_member(struct arena *arena, const struct init_settings *settings)
+{
+    struct init_settings used = {0};
+    for (size_t i = 0; i < settings->count; i++) { /* an older release warns about a key that it lacks, even if empty */
+        const struct init_setting *setting = &settings->items[i];
+        if (*setting->text != '\0' || !init_settings_have(arena, &(struct init_settings){0}, setting)) {
+            init_settings_put(arena, &used, *setting);
+        }
+    }
+    /* Scripts uncomment the last two settings. */
+    return with_checksum(
+        arena, arena_printf(arena,
+                            "# Written by `kedgeutl init`. To change a setting, edit cluster.yaml and run `kedgeutl "
+                            "init --update`.\n%s\n"
+                            "#auto-compaction-retention: \"1h\"\n#listen-metrics-urls: \"http://127.0.0.1:2381\"\n",
+                            init_settings_format(arena, &used, 0, INIT_FOR_SERVER)));
+}
+
+const char *init_config_variable(struct arena *arena, const struct init_member *member)
+{
+    return arena_printf(arena, INIT_CONFIG_VARIABLE "%s",
+                        shell_quote(arena, arena_printf(arena, "%s/kedge.yaml", member->config_dir)));
+}
+
+const char *init_config_environment(struct arena *arena, const struct init_member *member)
+{
+    const char *credentials = "\n# Credentials for the backup bucket.\n#AWS_ACCESS_KEY_ID=\n#AWS_SECRET_ACCESS_KEY=\n";
+    return arena_printf(arena, "# The environment of kedge.service.\n%s\n%s", init_config_variable(arena, member),
+                        object_url_is_remote(init_settings_text(&member->settings, "backup-dir")) ? credentials : "");
 }
 
 const char *init_config_client(struct arena *arena, const struct init_members *members, const char *directory)
@@ -124,28 +141,46 @@ const char *init_config_client(struct arena *arena, const struct init_members *m
         buffer_printf(&endpoints, "%s%s", i == 0 ? "" : ",", members->items[i].client_urls.items[0].text);
     }
     const char *word = shell_quote(arena, directory);
-    return arena_printf(arena,
-                        "# Source this file to point kedgectl and etcdctl at the cluster.\n"
-                        "export ETCDCTL_ENDPOINTS=%s\nexport ETCDCTL_CACERT=%s/ca.crt\n"
-                        "export ETCDCTL_CERT=%s/client.crt\nexport ETCDCTL_KEY=%s/client.key\n",
-                        shell_quote(arena, finish(arena, &endpoints)), word, word, word);
+    return with_checksum(arena, arena_printf(arena,
+                                             "# Source this file to point kedgectl and etcdctl at the cluster.\n"
+                                             "export ETCDCTL_ENDPOINTS=%s\nexport ETCDCTL_CACERT=%s/ca.crt\n"
+                                             "export ETCDCTL_CERT=%s/client.crt\nexport ETCDCTL_KEY=%s/client.key\n",
+                                             shell_quote(arena, init_text_of(arena, &endpoints)), word, word, word));
+}
+
+const char *init_config_prometheus(struct arena *arena, const struct init_members *members)
+{
+    struct buffer targets = {0};
+    for (size_t i = 0; i < members->count; i++) {
+        const struct init_member *member = &members->items[i];
+        const char *address = member->client_urls.items[0].text + strlen("https://");
+        const char *http = init_settings_text(&member->settings, "listen-client-http-urls");
+        struct url_list urls; /* with these, the client port serves only gRPC */
+        if (*http != '\0' && url_list_parse(arena, http, &urls) == NULL) {
+            address = arena_printf(arena, "%.*s:%u", (int)(strrchr(address, ':') - address), address,
+                                   urls.items[urls.count - 1].port);
+        }
+        buffer_printf(&targets, "%s\"%s\"", i == 0 ? "" : ", ", address);
+    }
+    return with_checksum(arena,
+                         arena_printf(arena,
+                                      "# Written by `kedgeutl init`. The paths are relative to this file.\n"
+                                      "scrape_configs:\n"
+                                      "  - job_name: kedge\n"
+                                      "    scrape_interval: 15s\n"
+                                      "    scheme: https\n"
+                                      "    tls_config: {ca_file: ca.crt, cert_file: client.crt, key_file: client.key}\n"
+                                      "    static_configs:\n"
+                                      "      - targets: [%s]\n",
+                                      init_text_of(arena, &targets)));
 }
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
-static const char *value_of(const struct yaml_value *map, const char *key)
+const char *init_config_urls(struct arena *arena, const struct init_settings *settings, const char *key,
+                             struct url_list *out)
 {
-    for (size_t i = 0; map->kind == YAML_MAP && i < map->count; i++) {
-        if (strcmp(map->items[i].key, key) == 0) {
-            return map->items[i].value->written;
-        }
-    }
-    return "";
-}
-
-static const char *take_urls(struct arena *arena, const struct yaml_value *map, const char *key, struct url_list *out)
-{
-    const char *text = value_of(map, key);
+    const char *text = init_settings_text(settings, key);
     const char *error = *text == '\0' ? "the setting is missing" : url_list_parse(arena, text, out);
     for (size_t i = 0; error == NULL && i < out->count; i++) {
         error = out->items[i].scheme != URL_HTTPS ? "every URL must start with https://"
@@ -154,70 +189,24 @@ static const char *take_urls(struct arena *arena, const struct yaml_value *map, 
     return error == NULL ? NULL : arena_printf(arena, "%s: %s", key, error);
 }
 
-const char *init_config_parse(struct arena *arena, struct bytes text, struct init_member *out)
+const char *init_config_parse(struct arena *arena, const char *text, struct init_member *out)
 {
     struct yaml_file file;
-    const char *error = yaml_parse(&file, arena, text);
+    *out = (struct init_member){.yaml = text, .config_dir = INIT_CONFIG_DIR, .extra_cas = ""};
+    const char *error = yaml_parse(&file, arena, bytes_str(text));
+    error = error != NULL ? error : init_settings_read(arena, file.root, false, &out->settings);
     if (error != NULL) {
         return error;
     }
-    *out = (struct init_member){.name = value_of(file.root, "name")};
+    const char *certificate = init_settings_text(&out->settings, "peer-transport-security.cert-file");
+    const char *slash = strrchr(certificate, '/');
+    if (slash != NULL && slash != certificate && strcmp(slash, "/member.crt") == 0) {
+        out->config_dir = arena_printf(arena, "%.*s", (int)(slash - certificate), certificate);
+    }
+    out->name = init_settings_text(&out->settings, "name");
+    out->uses_unit = init_config_uses_unit(out);
     error = init_name_check(arena, out->name);
-    error = error != NULL ? error : take_urls(arena, file.root, "advertise-client-urls", &out->client_urls);
-    return error != NULL ? error : take_urls(arena, file.root, "initial-advertise-peer-urls", &out->peer_urls);
-}
-
-/* Returns NULL and sets errno on failure. */
-static const char *read_text(struct arena *arena, const char *path)
-{
-    struct buffer content = {0};
-    int error = read_file(path, MAX_FILE_BYTES, &content, NULL);
-    const char *text = finish(arena, &content);
-    errno = error;
-    return error == 0 ? text : NULL;
-}
-
-static const char *load_member(struct arena *arena, const char *parent, const char *name, struct init_members *members,
-                               struct init_shared *shared)
-{
-    struct init_member member;
-    const char *path = arena_printf(arena, "%s/%s/kedge.yaml", parent, name), *text = read_text(arena, path);
-    if (text == NULL) {
-        return arena_printf(arena, "cannot read %s: %s", path, strerror(errno));
-    }
-    if (members->count == 0) {
-        shared->yaml = strstr(text, SHARED_HEADING);
-        shared->uses_unit = uses_unit(text);
-        shared->environment = read_text(arena, arena_printf(arena, "%s/%s/kedge.env", parent, name));
-    }
-    const char *error = init_config_parse(arena, bytes_str(text), &member);
-    if (error == NULL && strcmp(member.name, name) != 0) {
-        error = arena_printf(arena, "the member's name, %s, is not that of its directory", member.name);
-    }
-    error = error != NULL ? error : init_members_append(arena, members, &member);
-    return error == NULL ? NULL : arena_printf(arena, "%s: %s", path, error);
-}
-
-static int may_be_member(const struct dirent *entry)
-{
-    return entry->d_name[0] != '.' && entry->d_type != DT_REG;
-}
-
-const char *init_config_load(struct arena *arena, const char *root, struct init_members *members,
-                             struct init_shared *shared)
-{
-    struct dirent **entries;
-    const char *parent = arena_printf(arena, "%s/members", root);
-    int count = scandir(parent, &entries, may_be_member, alphasort);
-    if (count < 0) {
-        return arena_printf(arena, "cannot read %s: %s; name the directory that init wrote", parent, strerror(errno));
-    }
-    const char *error =
-        count == 0 ? arena_printf(arena, "%s has no members; put their directories back", parent) : NULL;
-    for (int i = 0; i < count; i++) {
-        error = error != NULL ? error : load_member(arena, parent, entries[i]->d_name, members, shared);
-        free(entries[i]);
-    }
-    free(entries);
-    return error;
+    error = error != NULL ? error : init_config_urls(arena, &out->settings, "advertise-client-urls", &out->client_urls);
+    return error != NULL ? error
+                         : init_config_urls(arena, &out->settings, "initial-advertise-peer-urls", &out->peer_urls);
 }

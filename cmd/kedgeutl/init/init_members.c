@@ -8,14 +8,13 @@
 #include <strings.h>
 
 #define DIGITS "0123456789"
-#define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS
 
 enum { MAX_NAME = 63, MAX_HOST_NAME = 253, MAX_PORT = 65535, DEFAULT_CLIENT_PORT = 2379 };
 
 const char *init_name_check(struct arena *arena, const char *name)
 {
     size_t len = strlen(name);
-    if (len <= MAX_NAME && strspn(name, ALPHANUMERIC) > 0 && strspn(name, ALPHANUMERIC "._-") == len) {
+    if (len <= MAX_NAME && strspn(name, INIT_ALPHANUMERIC) > 0 && strspn(name, INIT_ALPHANUMERIC "._-") == len) {
         return NULL;
     }
     return arena_printf(arena,
@@ -56,7 +55,7 @@ static bool is_loopback(const char *host)
 static bool is_host_name(const char *host)
 {
     for (const char *label = host;;) {
-        size_t len = strspn(label, ALPHANUMERIC "-");
+        size_t len = strspn(label, INIT_ALPHANUMERIC "-");
         if (len == 0 || len > MAX_NAME || label[0] == '-' || label[len - 1] == '-') {
             return false;
         }
@@ -176,11 +175,27 @@ const char *init_member_parse(struct arena *arena, const char *text, struct init
     }
     *out = (struct init_member){.name = arena_printf(arena, "%.*s", (int)(equals - text), text)};
     const char *error = init_name_check(arena, out->name);
-    if (error != NULL) {
-        return error;
-    }
-    error = parse_address(arena, equals + 1, out);
-    return error == NULL ? NULL : arena_printf(arena, "member %s: %s", out->name, error);
+    return error != NULL ? error : init_member_set_address(arena, out, equals + 1);
+}
+
+const char *init_member_set_address(struct arena *arena, struct init_member *member, const char *address)
+{
+    const char *error = parse_address(arena, address, member);
+    return error == NULL ? NULL : arena_printf(arena, "member %s: %s", member->name, error);
+}
+
+const char *init_member_address(struct arena *arena, const struct init_member *member)
+{
+    const unsigned client_port = member->client_urls.items[0].port, peer_port = member->peer_urls.items[0].port;
+    const char *host = url_host(arena, member->peer_urls.items[0].host);
+    return peer_port != client_port + 1         ? arena_printf(arena, "%s:%u:%u", host, client_port, peer_port)
+           : client_port != DEFAULT_CLIENT_PORT ? arena_printf(arena, "%s:%u", host, client_port)
+                                                : host;
+}
+
+const char *init_member_directory(struct arena *arena, const char *name)
+{
+    return arena_printf(arena, "members/%s", name);
 }
 
 /* --- the cluster -------------------------------------------------------------------------------------------------- */
@@ -237,4 +252,23 @@ const char *init_members_append(struct arena *arena, struct init_members *member
     items[members->count++] = *member;
     members->items = items;
     return NULL;
+}
+
+const struct init_member *init_members_find(const struct init_members *members, const char *name)
+{
+    for (size_t i = 0; i < members->count; i++) {
+        if (strcmp(members->items[i].name, name) == 0) {
+            return &members->items[i];
+        }
+    }
+    return NULL;
+}
+
+bool init_members_all_have(struct arena *arena, const struct init_members *members, const struct init_setting *setting)
+{
+    bool all = true;
+    for (size_t i = 0; all && i < members->count; i++) {
+        all = init_settings_have(arena, &members->items[i].settings, setting);
+    }
+    return all;
 }

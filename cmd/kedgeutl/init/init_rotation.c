@@ -9,8 +9,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define RETIRED "retired-"
-
 const char *init_stage_name(enum init_stage stage)
 {
     static const char *const names[] = {"", "trust", "clients", "members", "drop"};
@@ -56,6 +54,9 @@ const char *init_rotation_load(struct init_rotation *r)
     enum init_stage found = INIT_STAGE_NONE;
     for (enum init_stage stage = INIT_STAGE_TRUST; stage <= INIT_STAGE_DROP; stage++) {
         if (access(new_ca_path(r, stage), F_OK) != 0) {
+            if (errno != ENOENT) {
+                return arena_printf(r->arena, "cannot read %s: %s", r->root, strerror(errno));
+            }
             continue;
         }
         if (found != INIT_STAGE_NONE) {
@@ -64,7 +65,6 @@ const char *init_rotation_load(struct init_rotation *r)
         }
         found = stage;
     }
-    r->next.days = r->old.days;
     const char *error = found == INIT_STAGE_DROP ? NULL : init_ca_load(&r->old, r->arena, path_of(r, "ca"));
     if (error == NULL && found != INIT_STAGE_NONE) {
         error = init_ca_load(&r->next, r->arena, new_ca_path(r, found));
@@ -84,27 +84,16 @@ const struct init_ca *init_rotation_member_ca(const struct init_rotation *r)
     return r->stage >= INIT_STAGE_MEMBERS ? &r->next : &r->old;
 }
 
-/* The client certificate changes only when clients are told to take it, so that admin/ shows when theirs expires. */
-static const char *write_certificates(const struct init_rotation *r, bool new_client_certificate)
+const struct init_ca *init_rotation_client_ca(const struct init_rotation *r)
 {
-    struct init_tree tree = {.arena = r->arena};
-    const struct init_ca *client_ca = r->stage >= INIT_STAGE_CLIENTS ? &r->next : &r->old;
-    for (size_t i = 0; i < r->members->count; i++) {
-        const struct init_member *member = &r->members->items[i];
-        init_ca_issue_member(init_rotation_member_ca(r), &tree, arena_printf(r->arena, "members/%s", member->name),
-                             member);
-    }
-    if (new_client_certificate) {
-        init_ca_issue_admin(client_ca, &tree, "admin");
-    } else {
-        init_ca_add_trusted(client_ca, &tree, "admin");
-    }
-    return init_tree_replace(&tree, r->root);
+    return r->stage >= INIT_STAGE_CLIENTS ? &r->next : &r->old;
 }
 
-const char *init_rotation_renew(struct init_rotation *r)
+void init_rotation_set_days(struct init_rotation *r, int days)
 {
-    return write_certificates(r, true);
+    init_ca_set_days(&r->old, r->arena, days);
+    init_ca_set_days(&r->next, r->arena, days);
+    set_stage(r, r->stage);
 }
 
 /* --- changing the stage ------------------------------------------------------------------------------------------- */
@@ -116,6 +105,11 @@ static const char *move(const struct init_rotation *r, const char *from, const c
                : arena_printf(r->arena, "cannot rename %s to %s: %s", from, to, strerror(errno));
 }
 
+static unsigned long last_retired(const struct init_rotation *r)
+{
+    return init_tree_highest_number(&(struct init_tree){.arena = r->arena, .root = r->root}, ".", INIT_RETIRED);
+}
+
 static int is_of_old_ca(const struct dirent *entry)
 {
     return strcmp(entry->d_name, "ca") == 0 || strncmp(entry->d_name, INIT_RENEWAL, strlen(INIT_RENEWAL)) == 0;
@@ -124,8 +118,7 @@ static int is_of_old_ca(const struct dirent *entry)
 /* Sets aside the old CA and its renewals, which would lock out a host that they are copied to. */
 static const char *retire(const struct init_rotation *r)
 {
-    const char *retired =
-        arena_printf(r->arena, "%s/" RETIRED "%lu", r->root, init_tree_highest_number(r->root, RETIRED) + 1);
+    const char *retired = arena_printf(r->arena, "%s/" INIT_RETIRED "%lu", r->root, last_retired(r) + 1);
     struct dirent **entries;
     int count = mkdir(retired, 0700) == 0 ? scandir(r->root, &entries, is_of_old_ca, alphasort) : -1;
     if (count < 0) {
@@ -177,16 +170,23 @@ static const char *advance(struct init_rotation *r, enum init_stage stage, bool 
 
 bool init_rotation_is_over(const struct init_rotation *r)
 {
-    return r->stage == INIT_STAGE_NONE && init_tree_highest_number(r->root, RETIRED) > 0;
+    return r->stage == INIT_STAGE_NONE && last_retired(r) > 0;
 }
 
 const char *init_rotation_enter(struct init_rotation *r, enum init_stage stage, bool force)
 {
-    const char *error = stage == r->stage ? NULL : advance(r, stage, force);
+    return stage == r->stage ? NULL : advance(r, stage, force);
+}
+
+const char *init_rotation_finish(struct init_rotation *r)
+{
+    const char *error = retire(r);
     if (error != NULL) {
-        return error;
+        return arena_printf(r->arena, "%s; fix that, and run this command again", error);
     }
-    error = write_certificates(r, stage <= INIT_STAGE_CLIENTS);
-    error = error != NULL || stage != INIT_STAGE_DROP ? error : retire(r);
-    return error == NULL ? NULL : arena_printf(r->arena, "%s; fix that, and run this command again", error);
+    init_ca_free(&r->old);
+    r->old = r->next;
+    r->next = (struct init_ca){0};
+    set_stage(r, INIT_STAGE_NONE);
+    return NULL;
 }

@@ -1,6 +1,6 @@
 /* The rotation of the CA of a cluster that `kedgeutl init` has set up.
  *
- *     stage     ca.crt      admin's issuer   members' issuer
+ *     stage     ca.crt      clients' issuer  members' issuer
  *     trust     old, new    old              old
  *     clients   old, new    new              old
  *     members   old, new    new              new
@@ -10,7 +10,7 @@
  * that has reconnected with the new certificate has normally read the new ca.crt too.
  *
  * During a rotation the new CA is in DIRECTORY/new-ca-STAGE, so one rename records a stage. Each stage replaces the
- * certificates in admin/ and members/, so a copy from there is right for any host, whichever stages it has missed.
+ * certificates in place, so a copy from the directory is right for any host, whichever stages it has missed.
  *
  * Functions that return a string return NULL, or an error in the arena. */
 #ifndef CMD_KEDGEUTL_INIT_INIT_ROTATION_H
@@ -19,13 +19,15 @@
 #include "cmd/kedgeutl/init/init_ca.h"
 
 #define INIT_RENEWAL "renewal-"
+#define INIT_RETIRED "retired-"
 
 enum init_stage { INIT_STAGE_NONE, INIT_STAGE_TRUST, INIT_STAGE_CLIENTS, INIT_STAGE_MEMBERS, INIT_STAGE_DROP };
 
 struct init_rotation {
-    struct arena *arena; /* the caller sets these three, and old.days */
+    struct arena *arena; /* the caller sets these four */
     const char *root;
     const struct init_members *members;
+    const char *extra_subjects; /* to confirm the last stage: the other CAs, each between two newlines */
 
     enum init_stage stage;    /* the last one that was started; INIT_STAGE_DROP only if it was interrupted */
     struct init_ca old, next; /* without a rotation, `old` is the cluster's CA */
@@ -37,13 +39,16 @@ enum init_stage init_stage_parse(const char *name); /* INIT_STAGE_NONE if there 
 /* Finds the stage and reads the CAs. Call init_rotation_free also after an error. */
 const char *init_rotation_load(struct init_rotation *rotation);
 void init_rotation_free(struct init_rotation *rotation);
-/* The CA that issues member certificates now. */
+/* See init_ca_set_days. */
+void init_rotation_set_days(struct init_rotation *rotation, int days);
+/* The CAs that issue certificates now. */
+const struct init_ca *init_rotation_client_ca(const struct init_rotation *rotation);
 const struct init_ca *init_rotation_member_ca(const struct init_rotation *rotation);
 
-/* Enters the next stage, or repeats the current one. Unless `force` is set, the running cluster must be ready for it. */
+/* Records the next stage, or keeps the current one. Unless `force` is set, the running cluster must be ready for it. */
 const char *init_rotation_enter(struct init_rotation *rotation, enum init_stage stage, bool force);
-/* Replaces all certificates in admin/ and members/ with new ones for the current stage. */
-const char *init_rotation_renew(struct init_rotation *rotation);
+/* Call it once the certificates of the last stage are written. The new CA then takes the place of the old one. */
+const char *init_rotation_finish(struct init_rotation *rotation);
 
 /* Whether a rotation has passed its last stage, and no other has started. */
 bool init_rotation_is_over(const struct init_rotation *rotation);

@@ -91,23 +91,25 @@ static void check_user(struct survey *survey, const char *name, const Kedgepb__O
                      "%s still has a certificate from the old CA. Copy its certificates to its host.", name);
         }
     } else if (user->connections > 0) {
-        add_line(
-            survey, obstacles,
-            "%s serves %s with a certificate from the old CA. Give that client the files in admin/, and restart it.",
-            name, who);
+        add_line(survey, obstacles,
+                 "%s serves %s with a certificate from the old CA. Give that client its files in admin/ or clients/, "
+                 "and restart it.",
+                 name, who);
     } else {
         add_line(survey, warnings, "%s last saw %s at %s.", name, who,
                  human_time(survey->rotation->arena, user->last_seen));
     }
 }
 
-/* After the last stage, the new CA is the only one. */
+/* After the last stage, the new CA is the only one besides those that the operator has added. */
 static void check_only_ca(struct survey *survey, const char *name, const Kedgepb__Vitals *vitals)
 {
     for (size_t i = 0; i < vitals->n_certificates; i++) {
         const Kedgepb__Certificate *certificate = vitals->certificates[i];
         if (certificate->position == KEDGEPB__CERTIFICATE__POSITION__CA &&
-            strcmp(certificate->subject, survey->new_ca) != 0) {
+            strcmp(certificate->subject, survey->new_ca) != 0 &&
+            strstr(survey->rotation->extra_subjects,
+                   arena_printf(survey->rotation->arena, "\n%s\n", certificate->subject)) == NULL) {
             add_line(survey, obstacles, "%s still trusts the CA %s. Copy its certificates to its host.", name,
                      printable(survey, certificate->subject));
             return;
@@ -145,8 +147,9 @@ const char *init_rotation_obstacles(const struct init_rotation *rotation, enum i
     struct survey survey = {
         .rotation = rotation,
         .stage = stage,
-        .old_ca = init_ca_subject(&rotation->old, rotation->arena),
-        .new_ca = init_ca_subject(stage == INIT_STAGE_NONE ? &rotation->old : &rotation->next, rotation->arena)};
+        .old_ca = init_certificate_subject(rotation->arena, rotation->old.certificate),
+        .new_ca = init_certificate_subject(rotation->arena,
+                                           (stage == INIT_STAGE_NONE ? rotation->old : rotation->next).certificate)};
     for (int attempt = 0; attempt == 0 || (attempt < ATTEMPTS && *survey.obstacles != '\0'); attempt++) {
         usleep(attempt == 0 ? 0 : PAUSE_US);
         survey.obstacles = survey.warnings = "";
@@ -157,7 +160,7 @@ const char *init_rotation_obstacles(const struct init_rotation *rotation, enum i
     if (*survey.warnings != '\0') {
         fprintf(stderr,
                 "Warning: these clients used the old CA and are not connected now. Make sure that they have the "
-                "files in admin/.\n%s",
+                "files in admin/ or clients/.\n%s",
                 survey.warnings);
     }
     return *survey.obstacles == '\0' ? NULL : survey.obstacles;

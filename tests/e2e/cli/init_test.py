@@ -60,7 +60,7 @@ def test_the_files_are_valid_and_secrets_stay_private():
     check_equal("a member's files", sorted(os.listdir("prod/members/a")), ["bootstrap", "ca.crt", "kedge.env", "kedge.yaml", "member.crt", "member.key"])
     check_equal("bootstrap files", bootstrap_files(), [f"prod/members/{name}/bootstrap/pending" for name in "abc"])
     for path in Path("prod").rglob("*"):
-        check(path.suffix == ".crt" or path.name == "env" or path.stat().st_mode & 0o77 == 0, f"others can read {path}")
+        check(path.suffix in (".crt", ".yml") or path.name == "env" or path.stat().st_mode & 0o77 == 0, f"others can read {path}")
     ca = "prod/ca/ca.crt"
     check(verifies(ca, "prod/members/a/member.crt", "-purpose", "sslclient", "-verify_ip", "10.0.0.1"), "a as a peer")
     check(verifies(ca, "prod/members/b/member.crt", "-purpose", "sslserver", "-verify_hostname", "db.example.org"), "b as a server")
@@ -126,9 +126,14 @@ def test_renewal_keeps_every_file_and_extends_a_ca_that_expires():
     init("prod", *MEMBERS)
     before = tree()
     check("CA certificate" not in init("prod", "--renew").out, "a new CA was extended")
-    check(before.items() <= tree().items(), "renewal changed a file")
+    after = tree()
+    check(set(before.values()) <= set(after.values()), "renewal lost a file")
+    for path in ("members/c/member.key", "admin/client.crt", "clients/prometheus/client.crt"):
+        check(before[f"prod/{path}"] != after[f"prod/{path}"] == after[f"prod/renewal-1/{path}"], f"{path} is not the current one")
     check(verifies("prod/ca/ca.crt", "prod/renewal-1/members/c/member.crt", "-verify_ip", "10.0.0.3"), "the renewed certificate")
-    Path("prod/ca/ca.crt").write_text(run("openssl", "x509", "-in", "prod/ca/ca.crt", "-key", "prod/ca/ca.key", "-days", "30").out)
+    expiring = run("openssl", "x509", "-in", "prod/ca/ca.crt", "-key", "prod/ca/ca.key", "-days", "30").out
+    for path in Path("prod").rglob("ca.crt"):
+        path.write_text(expiring)
     check("prod/renewal-2/admin/ca.crt is a new certificate" in init("prod", "--renew").out, "the extension was not reported")
     new_ca, new = "prod/renewal-2/members/a/ca.crt", "prod/renewal-2/members/a/member.crt"
     check(verifies("prod/ca/ca.crt", new) and verifies(new_ca, "prod/admin/client.crt"), "old and new do not trust each other")

@@ -69,10 +69,10 @@ class Site(Cluster):
         return result
 
     def refused(self, stage, *causes):
-        before = {path: path.read_bytes() for path in Path("prod").rglob("*.*")}
+        before = {path: path.read_bytes() for path in Path("prod").rglob("*") if path.is_file()}
         result = kedgeutl("init", "prod", f"--rotate-ca={stage}")
         check(result.status == 1 and all(cause in result.errors for cause in causes), f"{stage}: expected {causes}, got {result}")
-        check({path: path.read_bytes() for path in Path("prod").rglob("*.*")} == before, f"the refused stage {stage} changed files")
+        check({path: path.read_bytes() for path in Path("prod").rglob("*") if path.is_file()} == before, f"the refused stage {stage} changed files")
         return result.errors
 
     def copy_to_hosts(self, *names):

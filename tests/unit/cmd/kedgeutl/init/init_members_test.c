@@ -27,8 +27,11 @@ static void test_an_address_gives_urls_that_the_configuration_file_keeps(void **
         struct init_member member, again;
         assert_null(init_member_parse(&arena, cases[i][0], &member));
         const struct init_members members = {&member, 1};
-        const char *file = init_config_member(&arena, &members, &member, false, &(struct init_shared){.yaml = ""});
-        assert_null(init_config_parse(&arena, bytes_str(file), &again));
+        struct init_cluster cluster = {.members = members};
+        member.config_dir = INIT_CONFIG_DIR;
+        const struct init_settings settings = init_config_settings(&arena, &cluster, &member, "new", "");
+        const char *file = init_config_member(&arena, &settings);
+        assert_null(init_config_parse(&arena, file, &again));
         assert_string_equal(again.name, member.name);
         assert_string_equal(url_list_text(&arena, &again.client_urls), cases[i][1]);
         assert_string_equal(url_list_text(&arena, &again.peer_urls), cases[i][2]);
