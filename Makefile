@@ -133,8 +133,10 @@ endif
 # The files that the web console embeds.
 CONSOLE := grpc/status/console
 $(SOUND)/$(CONSOLE)/assets.o: $(CONSOLE)/console.css $(CONSOLE)/console.js $(GEN)/troubleshooting.html
+# The shell functions that `kedgeutl init --update` embeds.
+$(SOUND)/cmd/kedgeutl/plan/plan.o: cmd/kedgeutl/plan/steps.sh
 # Link-time optimization does not see symbols that assembler code defines.
-$(SOUND)/$(CONSOLE)/assets.o: LTO :=
+$(SOUND)/$(CONSOLE)/assets.o $(SOUND)/cmd/kedgeutl/plan/plan.o: LTO :=
 $(GEN)/troubleshooting.html: $(CONSOLE)/guide.awk docs/guides/troubleshooting.md
 	@mkdir -p $(@D)
 	LC_ALL=C awk -f $^ >$@

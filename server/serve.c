@@ -346,6 +346,7 @@ static void open_client_ports(struct serving *serving)
                      &serving->certificates, &serving->audit.audit);
     metrics_endpoint_add(&serving->metrics, &serving->facts.metrics);
     client_expiry_start(&serving->facts.clients, &serving->certificates, &serving->metrics);
+    serving->services.setup = setup_report_new(&serving->member.arena, config);
     offer_metrics(serving);
     bool apart = config->listen_client_http_urls.count > 0;
     serve_listen_to_clients(serving, &config->listen_client_urls, apart ? SERVER_GRPC_ONLY : SERVER_BOTH);

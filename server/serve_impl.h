@@ -24,6 +24,7 @@
 #include "server/report/log_events.h"
 #include "server/report/process_metrics.h"
 #include "server/report/server_metrics.h"
+#include "server/report/setup_report.h"
 #include "server/scrub/scrub.h"
 #include "server/security/cert_expiry.h"
 #include "server/security/certificates.h"

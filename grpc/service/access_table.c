@@ -80,6 +80,7 @@ static const struct access_rule rules[] = {
     {"/kedgepb.Insight/History", ACCESS_LOCAL, NULL},
     {"/kedgepb.Insight/Activity", ACCESS_LOCAL, NULL},
     {"/kedgepb.Insight/Scrub", ACCESS_LOCAL, NULL},
+    {"/kedgepb.Insight/Setup", ACCESS_LOCAL, NULL},
     {"/kedgepb.Insight/Vitals", ACCESS_USER, NULL}, /* as Maintenance/Status; only root sees the prefix */
     {"/kedgepb.Migration/Finish", ACCESS_ROOT, NULL},
 };

@@ -103,6 +103,8 @@ static const struct call_route routes[] = {
      &kedgepb__integrity__descriptor, scrub, NULL},
     {"/kedgepb.Insight/Vitals", CALL_UNARY, CALL_CONTROL, &kedgepb__vitals_request__descriptor,
      &kedgepb__vitals__descriptor, vitals, NULL},
+    {"/kedgepb.Insight/Setup", CALL_UNARY, CALL_CONTROL, &kedgepb__setup_request__descriptor,
+     &kedgepb__setup_response__descriptor, service_setup, NULL},
     {"/kedgepb.Insight/History", CALL_UNARY, CALL_CONTROL, &kedgepb__history_request__descriptor,
      &kedgepb__history_response__descriptor, service_history, NULL},
     {"/kedgepb.Insight/Activity", CALL_UNARY, CALL_CONTROL, &kedgepb__activity_request__descriptor,

@@ -30,6 +30,12 @@ struct services_forwarder {
     bool (*admit)(struct services_forwarder *forwarder, struct call *call);
 };
 
+/* The source of Insight.Setup's response. */
+struct services_setup {
+    /* Called on a pool thread, because it reads files. */
+    const ProtobufCMessage *(*read)(const struct services_setup *setup, struct arena *arena);
+};
+
 struct services {
     struct core *core;
     struct loop *loop;
@@ -46,6 +52,7 @@ struct services {
     struct vitals *vitals;                /* for Insight.Vitals and Insight.Scrub; NULL = not collected */
     struct audit *audit;                  /* the audit log; NULL = disabled */
     struct services_forwarder *forwarder; /* NULL = nothing is forwarded */
+    const struct services_setup *setup;   /* NULL = not reported */
 
     /* private */
     struct server *server;
@@ -55,6 +62,7 @@ struct services {
     uint64_t caught_up_client_id; /* call.alike of the last call whose token was not ahead of this member */
     uint64_t auth_failure_logged_ms, auth_failures_unlogged; /* rate limit for logging failed logins */
     struct passwords *passwords;
+    bool reading_setup;
     struct write_attribution *authors;
     struct loop_hook hook;
     struct loop_timer no_leader;      /* runs while there is no leader */
@@ -158,6 +166,7 @@ void service_authenticate(void *service, struct call *call, const ProtobufCMessa
 void service_snapshot(void *service, struct call *call, const ProtobufCMessage *message);
 /* Insight.History. */
 void service_history(void *service, struct call *call, const ProtobufCMessage *message);
+void service_setup(void *service, struct call *call, const ProtobufCMessage *message);
 /* Maintenance.Downgrade. */
 void service_downgrade(void *service, struct call *call, const ProtobufCMessage *message);
 

@@ -13,7 +13,6 @@
 
 #define DEFAULT_URL_CLIENT "http://localhost:2379"
 #define DEFAULT_URL_PEER "http://localhost:2380"
-#define DEFAULT_QUOTA (INT64_C(2) << 30)
 #define MS INT64_C(1000000)
 
 /* --- defaults that depend on other settings ----------------------------------------------------------------------- */
@@ -72,7 +71,7 @@ static void fill_defaults(struct config *c)
         c->data_dir = arena_printf(&c->arena, "%s.etcd", c->name);
         log_warn("'data-dir' was empty; using default", log_str("data-dir", c->data_dir));
     }
-    c->quota_backend_bytes = c->quota_backend_bytes == 0 ? DEFAULT_QUOTA : c->quota_backend_bytes;
+    c->quota_backend_bytes = c->quota_backend_bytes == 0 ? CONFIG_DEFAULT_QUOTA : c->quota_backend_bytes;
     int64_t notify = c->watch_progress_notify_interval_ns;
     c->watch_progress_notify_interval_ns = notify == 0 ? 600000 * MS : notify < 100 * MS ? 100 * MS : notify;
 }

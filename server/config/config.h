@@ -145,8 +145,11 @@ struct config {
     /* raw strings that are parsed into the fields above */
     const char *log_level_text, *log_format_text, *logger;
     const char *config_file;
+    struct bytes config_text; /* what that file held */
     bool print_version, check_config;
 };
+
+#define CONFIG_DEFAULT_QUOTA (INT64_C(2) << 30) /* for --quota-backend-bytes=0 */
 
 /* Reads argv and the environment (ETCD_<FLAG>, or KEDGE_<FLAG> for kedge's own flags), validates everything and sets
  * up logging. Returns CONFIG_SERVE, or the exit status after printing the usage, the version or an error. As in

@@ -437,6 +437,7 @@ const char *flags_from_file(struct config *c, const char *path, struct flags_giv
         : text.len > MAX_FILE_BYTES
             ? arena_printf(&c->arena, "%s exceeds the maximum size of a configuration file (128 KiB)", path)
             : flags_from_text(c, path, buffer_bytes(&text), given);
+    c->config_text = arena_copy(&c->arena, buffer_bytes(&text));
     buffer_free(&text);
     return error;
 }

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "server/config/ignored.h"
+#include "server/report/setup_files.h"
 #include "server/report/shared_settings.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -15,6 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const char *error = flags_from_text(&config, "fuzz.yaml", bytes_of(data, size), &given);
     error = error != NULL ? error : ignored_check(&config, &given);
     CHECK(error == NULL || *error != '\0');
+    const char *text = arena_printf(&config.arena, "%.*s", (int)size, size == 0 ? "" : (const char *)data);
+    setup_files_parse(&config.arena, bytes_of(data, size), text);
     CHECK(config.arena.total < (size_t)64 << 20);
     if (error == NULL && config_check_backup_destination(&config) == NULL) {
         Kedgepb__Vitals vitals = KEDGEPB__VITALS__INIT;

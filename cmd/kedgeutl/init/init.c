@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/text/shell.h"
 #include "cmd/kedgeutl/commands.h"
+#include "cmd/kedgeutl/plan/plan.h"
 #include <openssl/err.h>
 #include <stdio.h>
 
@@ -37,7 +38,7 @@ static const char *commit(struct init *init)
     return error != NULL || init->rotation.stage != INIT_STAGE_DROP ? error : init_rotation_finish(&init->rotation);
 }
 
-static const char *update(struct init *init, bool renews)
+static const char *update(struct init *init, bool renews, bool force)
 {
     init_certificates_take_renewals(init);
     const char *derived = init->text == NULL ? init_adopt(init) : NULL;
@@ -56,7 +57,7 @@ static const char *update(struct init *init, bool renews)
         return error;
     }
     init_print_updated(init);
-    return NULL;
+    return plan_run(init->arena, init->root, &init->cluster, force);
 }
 
 /* Repeats the last stage. A member that has missed it would accept the old CA's leaked key forever. */
@@ -165,7 +166,7 @@ static const char *change(struct init *init, const struct cli_call *call)
     }
     init_tree_fail(&init->tree, init_rotation_load(&init->rotation));
     return init->tree.error != NULL   ? init->tree.error
-           : cli_bool(call, "update") ? update(init, cli_bool(call, "renew"))
+           : cli_bool(call, "update") ? update(init, cli_bool(call, "renew"), cli_bool(call, "force"))
                                       : issue_certificates(init, call);
 }
 

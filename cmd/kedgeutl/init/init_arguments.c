@@ -21,6 +21,7 @@ const char commands_init_about[] =
     "cluster.yaml in the directory describes the members, clients and settings. --update makes the other files\n"
     "agree with it, and issues the certificates that are missing, no longer fit or expire within 45 days. It\n"
     "derives cluster.yaml if there is none. Every file that is replaced or removed is kept in previous/.\n"
+    "It then asks the running members, and prints the commands that remain as a script. It changes no cluster.\n"
     "\n"
     "--rotate-ca replaces the CA without downtime, in four stages: trust, clients, members and drop. Each stage\n"
     "asks the members whether the one before is complete, replaces the certificates in the directory, and prints\n"
@@ -38,10 +39,10 @@ const struct cli_flag commands_init_flags[] = {
     {"cluster-name", 0, CLI_STRING, "", NULL, false, "the name that the status page shows (default: the directory's name)"},
     {"config-dir", 0, CLI_STRING, INIT_CONFIG_DIR, NULL, false, "where each member's directory will be on its host"},
     {"data-dir", 0, CLI_STRING, INIT_DATA_DIR, NULL, false, "each member's data directory on its host"},
-    {"force", 0, CLI_BOOL, "false", NULL, false, "with --rotate-ca: enter the next stage without asking the members"},
+    {"force", 0, CLI_BOOL, "false", NULL, false, "with --rotate-ca: enter the next stage without asking the members; with --update: overwrite edits on the hosts"},
     {"renew", 0, CLI_BOOL, "false", NULL, false, "issue new certificates from the same CA; without --update, also copy them to renewal-N"},
     {"rotate-ca", 0, CLI_STRING, "", NULL, false, "enter this stage of a CA rotation: trust, clients, members or drop"},
-    {"update", 0, CLI_BOOL, "false", NULL, false, "make the directory agree with its cluster.yaml"},
+    {"update", 0, CLI_BOOL, "false", NULL, false, "make the directory agree with its cluster.yaml, and print the commands that remain"},
     {0},
 };
 /* clang-format on */

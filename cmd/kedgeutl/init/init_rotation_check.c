@@ -1,14 +1,12 @@
 /* Asks the members of a running cluster whether the next stage of a CA rotation would lock anything out. */
-#include "base/net/tls/tls.h"
 #include "base/text/escape.h"
 #include "base/text/human.h"
+#include "cmd/kedgeutl/init/init_ask.h"
 #include "cmd/kedgeutl/init/init_rotation.h"
-#include "grpc/client/client.h"
 #include "grpc/insight.pb-c.h"
 #include <stdio.h>
 #include <unistd.h>
 
-#define TIMEOUT_MS 5000
 /* A member looks at its files at most once a second, after it has responded. So only the third response is certain to
  * reflect files that were copied just now. */
 #define ATTEMPTS 3
@@ -34,20 +32,11 @@ static const char *printable(const struct survey *survey, const char *text)
 static const Kedgepb__Vitals *ask(struct survey *survey, const struct init_member *member)
 {
     struct arena *arena = survey->rotation->arena;
-    const char *root = survey->rotation->root, *endpoints[] = {member->client_urls.items[0].text, NULL};
-    const struct tls_options tls = {.cert_file = arena_printf(arena, "%s/admin/client.crt", root),
-                                    .key_file = arena_printf(arena, "%s/admin/client.key", root),
-                                    .ca_file = arena_printf(arena, "%s/admin/ca.crt", root),
-                                    .crl_file = "",
-                                    .verify = true,
-                                    .http2 = true};
-    const struct client_options options = {
-        .endpoints = endpoints, .user_agent = "kedgeutl", .tls = &tls, .fail_fast = true, .for_status = true};
     Kedgepb__VitalsRequest request = KEDGEPB__VITALS_REQUEST__INIT;
     ProtobufCMessage *response = NULL;
     struct client_status status;
-    struct client *client = client_new(NULL, &options);
-    enum grpc_code code = client_unary(client, "/kedgepb.Insight/Vitals", TIMEOUT_MS, &request.base,
+    struct client *client = init_ask_client(arena, survey->rotation->root, member->client_urls.items[0].text);
+    enum grpc_code code = client_unary(client, "/kedgepb.Insight/Vitals", INIT_ASK_TIMEOUT_MS, &request.base,
                                        &kedgepb__vitals__descriptor, arena, &response, &status);
     const Kedgepb__Vitals *vitals = code == GRPC_OK ? (const Kedgepb__Vitals *)response : NULL;
     if (code == GRPC_UNIMPLEMENTED || (vitals != NULL && !vitals->reports_old_cas)) {

@@ -10,7 +10,7 @@ static const char *const readers[] = {
     "Range",        "Watch",    "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases", "MemberList", "Status",
     "Hash",         "Snapshot", "AuthStatus",     "UserGet",         "UserList",    "RoleGet",    "RoleList",
     "Authenticate", "Check",    "Usage",          "History",         "Vitals",      "List",       "Leader",
-    "Observe",      "Verify",   "Activity",       "Scrub",
+    "Observe",      "Verify",   "Activity",       "Scrub",           "Setup",
 };
 static const char *const removal_words[] = {"Delete", "Remove", "Revoke", "Compact", "Resign", "Unlock"};
 

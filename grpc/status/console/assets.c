@@ -2,9 +2,7 @@
  * prerequisites of this object. */
 #include "grpc/status/console/page_impl.h"
 
-#define EMBED(name, path)                                                                                              \
-    __asm__(".pushsection .rodata." #name ",\"a\"\n.global " #name "\n.hidden " #name "\n" #name ":\n"                 \
-            ".incbin \"" path "\"\n.byte 0\n.popsection")
+#include "base/embed.h"
 
 EMBED(console_style, "grpc/status/console/console.css");
 EMBED(console_script, "grpc/status/console/console.js");

@@ -102,6 +102,7 @@ METHODS = {
     "Insight/Activity": (ROOT, {}, None),
     "Insight/Vitals": (USERS, {}, None),
     "Insight/Scrub": (ROOT, {}, None),
+    "Insight/Setup": (ROOT, {}, None),
     "Migration/Finish": (ROOT, {}, None),
 }
 REFUSALS = re.compile("user name is empty|invalid auth token|permission denied|CommonName of client")

@@ -1,4 +1,4 @@
-"""Empty hosts for a page of the docs: network and mount namespaces on a bridge, with the operator's machine as one more.
+"""Empty hosts for a page of the docs or a test: network and mount namespaces on a bridge, with the operator's machine as one more.
 
 Each host has its own /etc and /var/lib, and all share /mnt/backups. No packet can leave the bridge. Scripts stand in for
 programs that need a real machine: `ssh` enters a host's namespaces, and `systemctl` runs kedge with the environment that
@@ -23,10 +23,12 @@ ENTER = ["nsenter", "--net", "--mount"] + (["--user", "--preserve-credentials"] 
 UNSHARE = ["unshare", "--net", "--mount", "--propagation", "private"]
 
 SSH = """#!/bin/sh
+[ "$1" != -n ] || {{ shift; exec </dev/null; }}
 host=${{1#root@}}
 shift
 [ -e {top}/"$host"/pid ] || {{ echo "ssh: no host $host" >&2; exit 255; }}
-exec nsenter --net --mount --target "$(cat {top}/"$host"/pid)" env -i PATH="$PATH" sh -c "$*"
+# Like ssh, it reads its input even if the command does not.
+cat | nsenter --net --mount --target "$(cat {top}/"$host"/pid)" env -i PATH="$PATH" sh -c "$*"
 """
 RUNUSER = """#!/bin/sh
 [ "$1 $2 $3" = "-u kedge --" ] && shift 3 && exec "$@"
@@ -62,7 +64,12 @@ stop() {{
     rm -f $run/pid $run/log
 }}
 case "$*" in
-"enable --now --no-block kedge") start ;;
+"enable --now --no-block kedge") start && touch $run/enabled ;;
+"disable kedge") rm -f $run/enabled ;;
+"disable --now kedge") rm -f $run/enabled && stop TERM ;;
+"is-enabled --quiet kedge") test -e $run/enabled ;;
+"is-active --quiet kedge") test -e $run/active && grep -qs "notifying init daemon" $run/log ;;
+"restart kedge") stop TERM && exec "$0" start kedge ;;
 "start kedge") start && until grep -qs "notifying init daemon" $run/log; do sleep 0.1; done ;;
 "stop kedge") stop TERM ;;
 "kill --signal=KILL kedge") stop KILL ;;
@@ -84,14 +91,14 @@ def write(path: str, text: str, mode: int = 0o644) -> None:
 
 
 class Hosts:
-    def __init__(self, directory: str) -> None:
+    def __init__(self, directory: str, built: str = "build") -> None:
         self.top = os.path.join(directory, ".hosts")
         self.programs = os.path.join(self.top, "bin")
         self.holders: list[subprocess.Popen[bytes]] = []
         os.makedirs(self.programs)
         os.makedirs(os.path.join(self.top, "mnt/backups"))
         for name in ("kedge", "kedgectl", "kedgeutl"):  # copies, because the mounts may hide the checkout
-            shutil.copy(os.path.join("build", name), self.programs)
+            shutil.copy(os.path.join(built, name), self.programs)
         unit = shutil.copy(UNIT, self.top)
         paths = {"top": self.top, "unit": unit, "log": os.path.join(directory, "log")}
         for name, script in (("ssh", SSH), ("runuser", RUNUSER), ("systemctl", SYSTEMCTL)):

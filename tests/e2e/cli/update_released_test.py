@@ -1,0 +1,23 @@
+"""`kedgeutl init --update` on a cluster that an earlier release has set up and still runs."""
+
+import os
+import shutil
+
+import pytest
+
+from harness.subjects.update import Site
+from harness.tally import check, check_equal
+
+pytestmark = pytest.mark.own_suite("it needs earlier releases")
+
+
+@pytest.mark.parametrize("commit", ["106698b3", "d7636ac4"])
+def test_members_that_cannot_report_are_changed_and_moved(stack, commit):
+    site, release = Site(stack), os.path.abspath(f"{os.environ.get('RELEASED', 'build/released')}/{commit}")
+    shutil.copy(f"{release}/kedge", site.hosts.programs)
+    site.start(program=f"{release}/kedgeutl")
+    check("cannot report its files" in site.sh("kedgeutl init prod --update"), "the limit is stated")
+    site.set("quota-backend-bytes: 8GiB")
+    site.edit("10.0.0.3", "10.0.0.4")
+    site.sh(site.script())
+    check_equal("members with the new quota", site.sh("kedgectl endpoint status -w json").count("8589934592"), 3)
