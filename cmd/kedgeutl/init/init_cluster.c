@@ -113,6 +113,7 @@ static bool take_common(struct reading *r, const struct yaml_item *item, struct 
             init_without_trailing_slashes(r->arena, take_text(r, item, "a directory, such as " INIT_CONFIG_DIR));
     } else if (strcmp(item->key, "extra-cas") == 0) {
         *extra_cas = take_text(r, item, "the name of one PEM file");
+        fail_if(r, item->line, **extra_cas == '/' ? "extra-cas must be relative to this file's directory" : NULL);
     } else {
         return false;
     }

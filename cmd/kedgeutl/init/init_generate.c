@@ -93,6 +93,19 @@ static void check_move(struct init *init, const struct init_member *found, const
     }
 }
 
+/* Before there was a cluster.yaml, deleting its directory was the way to remove a member. */
+static void warn_if_deleted(struct init *init, const char *name)
+{
+    const char *directory = init_member_directory(init->arena, name);
+    if (init_tree_read(&init->tree, directory, "kedge.env") == NULL &&
+        init_tree_original(&init->tree, directory, "kedge.yaml") != NULL) {
+        init_note(init,
+                  "Warning: %s was gone, and is written again. If %s has left the cluster for good, remove it "
+                  "from " INIT_CLUSTER_FILE ".",
+                  directory, name);
+    }
+}
+
 /* kedge.env has the operator's secrets. An existing one is never changed, and a new member gets a copy of one. */
 static void generate_environment(struct init *init, const struct init_member *member, const char *directory)
 {
@@ -195,6 +208,7 @@ void init_generate_configuration(struct init *init)
     static const char *const targets[] = {"      - targets: ", NULL};
     const struct init_members *members = &init->cluster.members;
     for (size_t i = 0; i < members->count; i++) {
+        warn_if_deleted(init, members->items[i].name);
         init_generate_member(init, &members->items[i], &(struct init_settings){0});
     }
     generate_lines(
