@@ -80,7 +80,8 @@ const char *core_quota_error(const struct core *core, struct arena *arena)
     const char *theirs = largest <= stats.quota_bytes ? "the other members accept more"
                          : largest == UINT64_MAX
                              ? "another member has no quota"
-                             : arena_printf(arena, "another member has --quota-backend-bytes=%" PRIu64, largest);
+                             : arena_printf(arena, "another member has --quota-backend-bytes=%" PRIu64 " (%s)", largest,
+                                            human_bytes(arena, largest));
     const bool is_capped = stats.quota_bytes == backend_stats(kv_backend(core->kv)).limit_bytes;
     return arena_printf(arena, STORAGE_QUOTA_TOO_SMALL ": it is %s%s, the data takes %s, and %s",
                         human_bytes(arena, stats.quota_bytes),
@@ -106,10 +107,12 @@ static uint64_t reported_quota(struct bytes vitals, uint64_t member)
 
 static void responded(struct core_peer_call *call)
 {
-    struct join_quota *join = call->owner;
+    struct core *core = call->owner;
+    struct join_quota *join = &core->join_quota;
     const uint64_t quota = call->error == 0 && call->status == 200 ? reported_quota(call->response, call->to) : 0;
     const bool hidden = call->error == 0 && call->status == 404;
     join->round.largest = quota > join->round.largest ? quota : join->round.largest;
+    join->round.no_larger += quota != 0 && quota <= kv_stats(core->kv).quota_bytes;
     join->round.hidden |= hidden;
     join->round.incomplete |= quota == 0 && !hidden;
     join->open_count--;
@@ -131,7 +134,7 @@ static void start_round(struct core *core)
                                             .path = "/kedge/vitals",
                                             .timeout_ms = core->config.election_ms,
                                             .done = responded,
-                                            .owner = join};
+                                            .owner = core};
             join->open_count++;
             core->env->peer_call(core->env, call);
         }
@@ -156,6 +159,11 @@ static void end_round(struct core *core)
     struct join_quota *join = &core->join_quota;
     if (join->round.incomplete && join->known.largest > join->round.largest) {
         join->round.largest = join->known.largest; /* the voter that had it may be the silent one */
+    }
+    /* Otherwise one member with too large a quota would lift everyone's. */
+    const bool is_majority = (join->round.no_larger + 1) * 2 > join->call_count + 1;
+    if (is_majority && !join->outgrown && !is_learner(core)) {
+        join->round.largest = kv_stats(core->kv).quota_bytes;
     }
     join->known = join->round;
     join->asked = true;
@@ -192,6 +200,7 @@ void join_quota_started(struct core *core)
 {
     const struct kv_stats stats = kv_stats(core->kv);
     const bool joins = core->join_quota.started_empty || core->config.hash_rebuilt || is_learner(core);
+    core->join_quota.outgrown = stats.size_bytes + stats.pending_bytes >= stats.quota_bytes;
     core->join_quota.is_new = core->env->peer_call != NULL && (joins || is_near(&stats, stats.size_bytes));
     join_quota_enforce(core);
 }

@@ -2,6 +2,7 @@
  *
  * When a new member's database nears its quota, the member asks the other voters for theirs, and enforces the largest.
  * If its own is too small, a learner refuses to become a voter. A voter keeps voting, because the quorum may need it.
+ * A voter keeps its own quota if the data fits it and most voters have no larger one.
  *
  * A member is new for the whole run if it started without data, on a rebuilt database or as a learner. Nothing is stored,
  * so a member that is near its quota once it has caught up counts too: it may have been restarted during its join.

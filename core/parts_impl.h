@@ -371,8 +371,10 @@ struct alarm {
 /* join_quota.c */
 struct join_quota {
     bool started_empty, is_new;
-    bool asked; /* a round has ended */
+    bool outgrown; /* when it started, the cluster had accepted more data than its quota allows */
+    bool asked;    /* a round has ended */
     struct peer_quotas {
+        size_t no_larger; /* the number of other voters whose quota is at most this member's */
         uint64_t largest; /* of the other voters' quotas; 0 = none is known, UINT64_MAX = no limit */
         bool hidden;      /* a running voter does not report its quota, like etcd */
         bool incomplete;  /* a voter did not respond */

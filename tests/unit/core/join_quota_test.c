@@ -181,6 +181,19 @@ static void test_a_quota_that_every_voter_has_is_enforced(void **state)
     }
 }
 
+static void test_one_member_without_a_quota_does_not_lift_the_majority_s(void **state)
+{
+    assert_int_equal(fill(start_with(3, SMALL, VITALS), SMALL - 3 * VALUE), 0);
+    for (size_t i = 0; i < 3; i++) {
+        set_quota(i, i == 0 ? -1 : SMALL);
+        cluster_fixture_ready(&c);
+    }
+    cluster_fixture_advance(&c, JOIN_MS);
+    assert_false(complains(1));
+    assert_int_equal(fill(0, SMALL + 5 * VALUE), ERR_NO_SPACE);
+    finish(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +204,7 @@ int main(void)
         cmocka_unit_test(test_free_pages_do_not_stop_a_join),
         cmocka_unit_test(test_voters_keep_the_larger_quota_while_its_member_is_down),
         cmocka_unit_test(test_a_quota_that_every_voter_has_is_enforced),
+        cmocka_unit_test(test_one_member_without_a_quota_does_not_lift_the_majority_s),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
