@@ -169,7 +169,7 @@ groups:
           runbook_url: http://localhost:2379/status/troubleshooting#expired-certificate
           summary: the certificate of {{ $labels.instance }} for {{ $labels.for }} expires in {{ $value | humanize }} days
           description: Replace the certificate file. No restart is needed.
-      # With authentication enabled, only root gets the metric that names the clients.
+      # A scraper that may not see names gets only the second metric.
       - alert: ClientCertificateEnds
         expr: >-
           min by (job, client, address) (kedge_client_certificate_days_left

@@ -287,6 +287,9 @@ static const char *text_of(struct arena *arena, const struct shared_settings *s,
     switch (flag->field) {
     case AT(quota_backend_bytes):
         return c->quota_backend_bytes < 0 ? "unlimited" : exact_size(arena, (uint64_t)c->quota_backend_bytes);
+    case AT(heartbeat_interval_ms):
+    case AT(election_timeout_ms):
+        return arena_printf(arena, "%sms", by_type(arena, c, flag));
     case AT(max_txn_ops):
         return c->max_txn_ops == 0 ? flag->preset : number(arena, c->max_txn_ops);
     case AT(max_request_bytes):
