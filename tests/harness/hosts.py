@@ -69,6 +69,10 @@ case "$*" in
 "disable --now kedge") rm -f $run/enabled && stop TERM ;;
 "is-enabled --quiet kedge") test -e $run/enabled ;;
 "is-active --quiet kedge") test -e $run/active && grep -qs "notifying init daemon" $run/log ;;
+"is-active kedge")
+    "$0" is-active --quiet kedge && echo active && exit
+    if [ -e $run/active ]; then echo activating; else echo inactive; fi
+    exit 3 ;;
 "restart kedge") stop TERM && exec "$0" start kedge ;;
 "start kedge") start && until grep -qs "notifying init daemon" $run/log; do sleep 0.1; done ;;
 "stop kedge") stop TERM ;;

@@ -7,6 +7,7 @@
 #include "cmd/kedgeutl/plan/plan.h"
 #include <openssl/err.h>
 #include <stdio.h>
+#include <unistd.h>
 
 static const char *create(struct init *init, const struct cli_call *call)
 {
@@ -170,7 +171,7 @@ static const char *change(struct init *init, const struct cli_call *call)
                                       : issue_certificates(init, call);
 }
 
-int commands_init(struct cli_call *call)
+static int run(struct cli_call *call)
 {
     struct init init = {
         .arena = &call->arena, .cluster = init_cluster_empty(), .tree.arena = &call->arena, .notes = ""};
@@ -189,4 +190,13 @@ int commands_init(struct cli_call *call)
     }
     init_rotation_free(&init.rotation);
     return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s", error);
+}
+
+int commands_init(struct cli_call *call)
+{
+    const int status = run(call);
+    if (status != CLI_OK && cli_bool(call, "update") && !isatty(STDOUT_FILENO)) {
+        printf("exit 1\n"); /* a pipe to sh has the status of sh */
+    }
+    return status;
 }

@@ -64,10 +64,11 @@ static void explain(struct plan_survey *s, const struct plan *plan)
         responds |= m->up;
         has_run |= m->started;
         if (plan->quorum && m->wanted && m->started && !m->up) {
-            buffer_printf(&s->notes,
-                          "The commands start %s if its host has data, and replace it if not. They stop if the host "
-                          "is\nunreachable. If it is gone for good, remove or move %s in cluster.yaml.\n",
-                          m->name, m->name);
+            buffer_printf(
+                &s->notes,
+                "The commands (re)start %s if its host has data, and replace it if not. They stop if the host "
+                "is\nunreachable. If it is gone for good, remove or move %s in cluster.yaml.\n",
+                m->name, m->name);
         } else if (plan->quorum && !m->wanted) {
             buffer_printf(&s->notes,
                           "cluster.yaml does not have %s at its present address, so the commands move or remove it.\n",
@@ -80,10 +81,11 @@ static void explain(struct plan_survey *s, const struct plan *plan)
         }
     }
     if (!plan->quorum) {
-        buffer_printf(&s->notes,
-                      "%s, so the commands only copy files and start the members that have data.\nThen run --update "
-                      "again. If most members have lost their data, follow the runbook.\n",
-                      responds ? "No quorum responds" : "No member responds at the addresses in cluster.yaml");
+        buffer_printf(
+            &s->notes,
+            "%s, so the commands only copy files and (re)start the members that have data.\nThen run --update "
+            "again. If most members have lost their data, follow the runbook.\n",
+            responds ? "No quorum responds" : "No member responds at the addresses in cluster.yaml");
     }
     if (!plan->quorum && !has_run) {
         explain_first_start(s);

@@ -64,6 +64,16 @@ static bool was_generated(const struct comparison *c, const char *name)
     return c->stored->unedited || (!has_original && setup_find(setup_settings(c->stored), name) == NULL);
 }
 
+/* Files of releases without cluster.yaml have no stamp. */
+static bool came_from_directory(const struct comparison *c)
+{
+    bool known = *c->stored->stamp == '\0';
+    for (const Kedgepb__SetupFiles **version = c->host->versions; *version != NULL; version++) {
+        known |= strcmp((*version)->stamp, c->stored->stamp) == 0;
+    }
+    return known;
+}
+
 static void check_edited_settings(const struct comparison *c)
 {
     struct arena *arena = c->survey->arena;
@@ -171,6 +181,11 @@ static bool check_report(const struct comparison *c)
         buffer_printf(&s->refusals,
                       "  %s cannot read its kedge.yaml (%s). Repair it on the host. --force overwrites it.\n", c->name,
                       printable(s->arena, c->stored->error));
+    } else if (!came_from_directory(c) && !s->force) {
+        buffer_printf(&s->refusals,
+                      "  %s: its kedge.yaml did not come from this directory. Use the newest copy of the directory.\n  "
+                      "  --force overwrites the file.\n",
+                      c->name);
     } else {
         return true;
     }
@@ -227,6 +242,7 @@ static void compare_member(struct plan_survey *s, struct plan_member *m)
         check_edited_settings(&c);
         check_added_cas(&c);
     }
+    host->has_known_edits = !c.stored->unedited;
     compare_environment(&c);
     for (size_t i = 0; i < setup->n_overriding; i++) {
         buffer_printf(&s->notes, "%s: the variable %s on the host overrides cluster.yaml.\n", m->name,

@@ -37,15 +37,31 @@ static void step(struct planner *p, enum plan_action action, const struct plan_m
 
 /* --- the changes -------------------------------------------------------------------------------------------------- */
 
-static void copy(struct planner *p, const struct plan_member *m)
+static void check(struct planner *p, const struct plan_member *m)
 {
-    if (m->opaque) {
+    if (m->old_files || m->old_settings || m->old_certificates) {
         step(p, PLAN_CHECK_HOST, m);
     }
-    if (m->old_files || m->old_settings || m->old_certificates) {
-        /* A file that is already in place is copied again before a restart, because only a copy checks it. */
-        step(p, m->old_files || m->old_settings ? PLAN_COPY : PLAN_COPY_CERTIFICATES, m);
+    if (m->old_files || m->old_settings) {
+        step(p, PLAN_CHECK_CONFIG, m);
     }
+}
+
+/* New settings wait for the member's restart. If they are bad, a reboot must not spread them to a second member. A
+ * certificate for a new client URL waits too, because it may not name the present one. */
+static void copy_without_restart(struct planner *p, const struct plan_member *m)
+{
+    if (m->old_files && !m->old_settings) {
+        step(p, PLAN_COPY, m);
+    } else if ((m->old_certificates || m->opaque) && !(m->old_settings && m->old_client_url)) {
+        step(p, PLAN_COPY_CERTIFICATES, m);
+    }
+}
+
+static void check_and_copy(struct planner *p, const struct plan_member *m)
+{
+    step(p, PLAN_CHECK_CONFIG, m);
+    step(p, PLAN_COPY, m);
 }
 
 static void join(struct planner *p, const struct plan_member *m)
@@ -61,14 +77,13 @@ static void leave(struct planner *p, const struct plan_member *m)
 {
     step(p, PLAN_WITHDRAW, m);
     if (is_voter(m) && p->voters < FEWEST_VOTERS_TO_STOP_ONE) { /* the removal needs its vote */
+        step(p, PLAN_CHECK_OLD_HOST, m);
         step(p, PLAN_DISABLE, m);
         step(p, PLAN_WAIT, NULL);
         step(p, PLAN_REMOVE, m);
         step(p, PLAN_RETIRE, m);
     } else {
-        if (is_voter(m)) {
-            step(p, PLAN_SAFE_TO_STOP, m);
-        }
+        step(p, PLAN_SAFE_TO_STOP, m); /* a learner may be a voter by then */
         step(p, PLAN_RETIRE, m);
         step(p, PLAN_REMOVE, m);
     }
@@ -80,8 +95,7 @@ static void revive(struct planner *p, const struct plan_member *m)
 {
     step(p, PLAN_CHECK_HOST, m);
     step(p, PLAN_IF_DATA, m);
-    step(p, PLAN_COPY, m);
-    step(p, PLAN_START, m);
+    step(p, PLAN_REVIVE, m);
     if (p->plan.quorum) {
         if (m->learner) {
             step(p, PLAN_PROMOTE, m);
@@ -89,7 +103,7 @@ static void revive(struct planner *p, const struct plan_member *m)
         step(p, PLAN_ELSE, m);
         step(p, PLAN_SAFE_TO_STOP, m);
         step(p, PLAN_STOP, m);
-        step(p, PLAN_COPY, m);
+        check_and_copy(p, m);
         step(p, PLAN_REMOVE, m);
         join(p, m);
     }
@@ -103,7 +117,7 @@ static void finish_joining(struct planner *p, const struct plan_member *m)
     } else {
         if (!m->up) {
             step(p, PLAN_CHECK_NEW_HOST, m);
-            step(p, PLAN_COPY, m);
+            check_and_copy(p, m);
             step(p, PLAN_START, m);
         }
         step(p, PLAN_PROMOTE, m);
@@ -116,6 +130,7 @@ static void finish_joining(struct planner *p, const struct plan_member *m)
 static void readdress(struct planner *p, const struct plan_member *m, const struct plan_member *former)
 {
     step(p, PLAN_WITHDRAW, former);
+    step(p, PLAN_CHECK_CONFIG, m);
     step(p, PLAN_SAFE_TO_STOP, former);
     step(p, PLAN_COPY, m);
     step(p, PLAN_STOP, m);
@@ -135,7 +150,7 @@ static void add_or_move(struct planner *p, const struct plan_member *m)
         step(p, PLAN_ELSE, m);
     }
     step(p, PLAN_CHECK_IDLE, m);
-    step(p, PLAN_COPY, m);
+    check_and_copy(p, m);
     if (former != NULL && !former->up) { /* two of three voters cannot add a member, but two of two can */
         leave(p, former);
     }
@@ -153,6 +168,7 @@ static void add_or_move(struct planner *p, const struct plan_member *m)
 static void restart(struct planner *p, const struct plan_member *m)
 {
     if (p->voters < FEWEST_VOTERS_TO_STOP_ONE) {
+        step(p, PLAN_COPY, m);
         p->plan.omits_restarts = true;
         return;
     }
@@ -160,17 +176,29 @@ static void restart(struct planner *p, const struct plan_member *m)
         step(p, PLAN_WITHDRAW, m);
     }
     step(p, PLAN_SAFE_TO_STOP, m);
+    step(p, PLAN_COPY, m);
     step(p, PLAN_RESTART, m);
     if (m->old_client_url) {
         step(p, PLAN_ANNOUNCE, m);
     }
 }
 
+/* Its settings may be why there is no quorum. PLAN_RESTART would wait for one, which may need the next member too. */
+static void restart_without_quorum(struct planner *p, const struct plan_member *m)
+{
+    step(p, PLAN_IF_CUT_OFF, m);
+    step(p, PLAN_COPY, m);
+    step(p, PLAN_STOP, m);
+    step(p, PLAN_START, m);
+    step(p, PLAN_END, m);
+}
+
 /* --- their order -------------------------------------------------------------------------------------------------- */
 
-/* Learners come first, because a cluster admits only one. Members that are down come next, and the cluster grows before
+/* Learners come early, because a cluster admits only one. Members that are down come next, and the cluster grows before
  * it shrinks, so that it has the most voters to spare when one stops. */
 enum phase {
+    RESTART_CUT_OFF, /* other steps would wait for such a member */
     DROP_LEARNER,
     FINISH_LEARNER,
     DROP_DOWN,
@@ -208,7 +236,7 @@ static bool is_due(const struct plan_cluster *cluster, const struct plan_member 
         const struct plan_member *former = plan_former(cluster, m);
         return phase == (former == NULL ? ADD : former->up ? MOVE : MOVE_DOWN);
     }
-    if (phase == (m->leader ? RESTART_LEADER : RESTART)) {
+    if (phase == (m->cut_off ? RESTART_CUT_OFF : m->leader ? RESTART_LEADER : RESTART)) {
         return m->up && m->old_settings;
     }
     return m->learner ? phase == FINISH_LEARNER : !m->up && phase == REVIVE;
@@ -222,7 +250,7 @@ static void change_members(struct planner *p)
         [REVIVE] = revive,          [ADD] = add_or_move,
         [MOVE] = add_or_move,       [RESTART] = restart,
         [RESTART_LEADER] = restart, [DROP] = leave,
-        [DROP_LEADER] = leave,
+        [DROP_LEADER] = leave,      [RESTART_CUT_OFF] = restart,
     };
     for (enum phase phase = 0; phase < PHASES; phase++) {
         each_member(m, p->cluster)
@@ -230,6 +258,24 @@ static void change_members(struct planner *p)
             if (is_due(p->cluster, m, phase)) {
                 changes[phase](p, m);
             }
+        }
+    }
+}
+
+/* The members that respond come first, because the run ends at a host that is unreachable. */
+static void regain_quorum(struct planner *p)
+{
+    each_member(m, p->cluster)
+    {
+        if (m->wanted && m->up && m->cut_off && m->old_settings) {
+            restart_without_quorum(p, m);
+        }
+    }
+    each_member(m, p->cluster)
+    {
+        const bool may_be_member = m->id != 0 || p->voters == 0;
+        if (m->wanted && !m->up && may_be_member) {
+            revive(p, m);
         }
     }
 }
@@ -245,20 +291,21 @@ struct plan plan_decide(struct arena *arena, const struct plan_cluster *cluster)
         p.voters += is_voter(m);
         voters_up += is_voter(m) && m->up;
         has_leader |= m->leader;
-        if (m->wanted && m->up) { /* first, so that a host that is unreachable delays no renewal */
-            copy(&p, m);
+        if (m->wanted && m->up) {
+            check(&p, m);
+        }
+    }
+    each_member(m, cluster)
+    {
+        if (m->wanted && m->up) { /* early, so that a member that is down delays no renewal */
+            copy_without_restart(&p, m);
         }
     }
     p.plan.quorum = has_leader && voters_up > p.voters / 2;
     if (p.plan.quorum) {
         change_members(&p);
-    }
-    each_member(m, cluster)
-    {
-        const bool may_be_member = m->id != 0 || p.voters == 0;
-        if (!p.plan.quorum && m->wanted && !m->up && may_be_member) {
-            revive(&p, m);
-        }
+    } else {
+        regain_quorum(&p);
     }
     if (p.plan.count > 0 || !p.plan.quorum) {
         step(&p, PLAN_WAIT, NULL);

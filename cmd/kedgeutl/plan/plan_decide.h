@@ -18,6 +18,7 @@ struct plan_member {
 
     /* For a wanted member that is up: */
     bool opaque;                       /* its release cannot report its files */
+    bool cut_off;                      /* it has no leader */
     bool old_certificates, old_files;  /* on its host's disk */
     bool old_settings, old_client_url; /* in its process */
 };
@@ -29,14 +30,17 @@ struct plan_cluster {
 
 /* steps.sh has the commands. A step that fails ends the run. */
 enum plan_action {
-    PLAN_CHECK_HOST,     /* the host's files, if any, are this member's and were not edited */
+    PLAN_CHECK_HOST,     /* the host's files, if any, are this member's, and came from the directory */
     PLAN_CHECK_NEW_HOST, /* the same, but they may be those of any member of this cluster */
+    PLAN_CHECK_OLD_HOST, /* the host's files are those of this member, which leaves */
+    PLAN_CHECK_CONFIG,   /* the new files pass --check-config on the host */
     PLAN_CHECK_IDLE,     /* no member runs on the host */
     PLAN_CHECK_GONE,     /* nothing responds at the member's address */
     PLAN_SAFE_TO_STOP,
     PLAN_WAIT, /* until all members have caught up */
     PLAN_COPY_CERTIFICATES,
-    PLAN_COPY, /* all files, after --check-config */
+    PLAN_COPY,   /* all files */
+    PLAN_REVIVE, /* checks, copies and starts; a member that runs is restarted only if it is safe to stop */
     PLAN_START,
     PLAN_RESTART,
     PLAN_STOP,
@@ -45,11 +49,12 @@ enum plan_action {
     PLAN_ADD,    /* as a learner */
     PLAN_PROMOTE,
     PLAN_REMOVE,
-    PLAN_READDRESS, /* gives `former` this member's peer URL */
-    PLAN_ANNOUNCE,  /* tells the operator that clients can use the member */
-    PLAN_WITHDRAW,  /* or that they no longer can */
-    PLAN_IF_DATA,   /* the host has a WAL */
-    PLAN_IF_MOVED,  /* the host has the data of `former` */
+    PLAN_READDRESS,  /* gives `former` this member's peer URL */
+    PLAN_ANNOUNCE,   /* tells the operator that clients can use the member */
+    PLAN_WITHDRAW,   /* or that they no longer can */
+    PLAN_IF_DATA,    /* the host has a WAL */
+    PLAN_IF_MOVED,   /* the host has the data of `former` */
+    PLAN_IF_CUT_OFF, /* the member still says that it has no leader */
     PLAN_ELSE,
     PLAN_END,
 };
@@ -63,7 +68,7 @@ struct plan_step {
 struct plan {
     struct plan_step *steps;
     size_t count;
-    bool quorum;         /* without one, the steps only copy files and start members that have data */
+    bool quorum;         /* without one, the steps change no membership */
     bool omits_restarts; /* the cluster has too few voters to serve during one */
 };
 

@@ -22,6 +22,7 @@ struct plan_host {
     const Kedgepb__Vitals *vitals;
     const Kedgepb__SetupResponse *setup;
 
+    bool has_known_edits;    /* its kedge.yaml was edited, and the comparison has judged that */
     bool copies_environment; /* kedge.env replaces the host's */
 };
 
@@ -31,6 +32,7 @@ struct plan_survey {
     const struct init_cluster *wanted;
     bool force;
 
+    const char *checksum; /* of cluster.yaml and the members' files */
     struct plan_cluster cluster;
     struct plan_host *hosts; /* in the order of cluster.members, which starts with the wanted ones */
     struct buffer notes, refusals;

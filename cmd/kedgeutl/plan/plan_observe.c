@@ -4,6 +4,7 @@
 #include "cmd/kedgeutl/plan/plan_impl.h"
 #include <glob.h>
 #include <inttypes.h>
+#include <openssl/sha.h>
 
 /* The responses from one client URL. */
 struct reply {
@@ -126,6 +127,46 @@ static void add_wanted(struct plan_survey *s, const struct init_member *member)
     globfree(&found);
 }
 
+/* check_unchanged in steps.sh computes the same. */
+static const char *directory_checksum(const struct plan_survey *s)
+{
+    enum { SHOWN_BYTES = 8 };
+    static const char *const files[] = {"ca.crt", "member.crt", "member.key", "kedge.yaml", "kedge.env"};
+    struct arena *arena = s->arena;
+    struct buffer all = {0};
+    for (size_t i = 0; i < s->wanted->members.count; i++) {
+        const char *directory = arena_printf(arena, "%s/members/%s/", s->root, s->wanted->members.items[i].name);
+        buffer_printf(&all, "%s", setup_files_beside(arena, arena_printf(arena, "%s/", s->root), INIT_CLUSTER_FILE));
+        for (size_t k = 0; k < sizeof files / sizeof files[0]; k++) {
+            buffer_printf(&all, "%s", setup_files_beside(arena, directory, files[k]));
+        }
+    }
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    SHA256(all.data, all.len, hash);
+    buffer_free(&all);
+    const char *text = "";
+    for (size_t i = 0; i < SHOWN_BYTES; i++) {
+        text = arena_printf(arena, "%s%02x", text, hash[i]);
+    }
+    return text;
+}
+
+/* Nobody has asked to remove a member that the directory never had. */
+static void check_was_wanted(struct plan_survey *s, const char *name)
+{
+    glob_t found = {0};
+    glob(arena_printf(s->arena, "%s/previous/*/members/%s", literal_pattern(s->arena, s->root),
+                      literal_pattern(s->arena, name)),
+         0, NULL, &found);
+    if (found.gl_pathc == 0 && !s->force) {
+        buffer_printf(&s->refusals,
+                      "  %s is a member, but this directory has no record of it at its address.\n    Use the newest "
+                      "copy of the directory, or put it into cluster.yaml. --force moves or removes it.\n",
+                      name);
+    }
+    globfree(&found);
+}
+
 /* --- the cluster -------------------------------------------------------------------------------------------------- */
 
 static void add_listed(struct plan_survey *s, const Etcdserverpb__Member *listed)
@@ -150,6 +191,9 @@ static void add_listed(struct plan_survey *s, const Etcdserverpb__Member *listed
         s->cluster.count++;
         *m = (struct plan_member){.name = name};
         s->hosts[i] = (struct plan_host){.address = urls.items[0].host, .peer_urls = url_list_text(arena, &urls)};
+        if (*listed->name != '\0') {
+            check_was_wanted(s, name);
+        }
     } else if (*listed->name != '\0' && strcmp(name, m->name) != 0) {
         buffer_printf(&s->refusals,
                       "  The member at %s is named %s, but cluster.yaml calls it %s. Correct the name. To reuse the "
@@ -165,12 +209,14 @@ static void add_listed(struct plan_survey *s, const Etcdserverpb__Member *listed
 static void explain_silence(struct plan_survey *s, const struct plan_member *m, const struct reply *r)
 {
     if (r->failure == NET_FAILURE_UNKNOWN_CA) {
-        buffer_printf(&s->notes,
-                      "%s has a certificate from another CA. Either %s has missed a CA rotation, or another "
-                      "cluster\nruns there. The commands stop at a host of another cluster.\n",
-                      printable(s->arena, r->url), m->name);
+        buffer_printf(
+            &s->notes,
+            "%s has a certificate from another CA. Either %s or this directory has missed a CA rotation,\nor another "
+            "cluster runs there. The commands stop at a host of another cluster.\n",
+            printable(s->arena, r->url), m->name);
     } else if (r->failure != NET_FAILURE_OTHER) {
-        buffer_printf(&s->notes, "%s cannot be asked until it has its new certificates (%s).\n", m->name, r->error);
+        buffer_printf(&s->notes, "%s cannot be asked, because of its TLS settings or a certificate (%s).\n", m->name,
+                      r->error);
     } else if (m->id != 0 && r->error != NULL) {
         buffer_printf(&s->notes, "%s does not respond (%s).\n", m->name, r->error);
     }
@@ -181,6 +227,7 @@ static void take_reply(struct observer *o, struct plan_member *m)
     struct plan_host *host = plan_host_of(o->survey, m);
     for (const struct reply *r = o->replies; r != NULL; r = r->next) {
         if (r->vitals != NULL && m->id != 0 && r->vitals->id == m->id) {
+            m->cut_off = r->vitals->leader == 0;
             host->vitals = r->vitals;
             host->setup = r->setup;
             m->up = !r->vitals->files_missing;
@@ -197,6 +244,7 @@ static void take_reply(struct observer *o, struct plan_member *m)
 void plan_observe(struct plan_survey *survey)
 {
     struct observer o = {.survey = survey};
+    survey->checksum = directory_checksum(survey);
     const struct init_members *wanted = &survey->wanted->members;
     for (size_t i = 0; i < wanted->count; i++) {
         ask(&o, wanted->items[i].client_urls.items[0].text);

@@ -12,14 +12,17 @@ static const struct wording {
     const char *command;
     const char *words; /* NULL = the command needs no host, so it fits every cluster */
 } wordings[] = {
-    [PLAN_CHECK_HOST] = {"check_host %n %h", "Check that the files of %n on %h have no edits that cluster.yaml lacks."},
-    [PLAN_CHECK_NEW_HOST] = {"check_new_host %n %h", "Check that the directories for %n on %h are not another cluster's."},
+    [PLAN_CHECK_HOST] = {"check%s_host %n %h%a", "Check that the files of %n on %h, with its certificate, came from this directory."},
+    [PLAN_CHECK_NEW_HOST] = {"check_new_host %n %h%a", "Check that the directories for %n on %h are not another cluster's."},
+    [PLAN_CHECK_OLD_HOST] = {"check_old_host %h %p", "Check that the member on %h is still %n of this cluster."},
+    [PLAN_CHECK_CONFIG] = {"check_config %n %h%e", "Run kedge --check-config on %h with a temporary copy of the new files of %n."},
     [PLAN_CHECK_IDLE] = {"check_idle %h", "Check that no member runs in those directories."},
     [PLAN_CHECK_GONE] = {"check_gone %l", "Check that nothing responds at %l."},
-    [PLAN_SAFE_TO_STOP] = {"kedgectl status --wait --safe-to-stop %m", NULL},
+    [PLAN_SAFE_TO_STOP] = {"kedgectl status --wait --safe-to-stop %i # %n", NULL},
     [PLAN_WAIT] = {"kedgectl status --wait", NULL},
     [PLAN_COPY_CERTIFICATES] = {"copy_certificates %n %h", "Copy ca.crt, member.crt and member.key of %n to %h."},
-    [PLAN_COPY] = {"check_and_copy %n %h%e", "Copy the files of %n to %h, without bootstrap/pending, and run kedge --check-config."},
+    [PLAN_COPY] = {"copy_files %n %h%e", "Copy the files of %n to %h, without bootstrap/pending."},
+    [PLAN_REVIVE] = {"revive %n %h %i %c", "Check and copy its files, without bootstrap/pending, and start it. If it runs, ask --safe-to-stop and restart it."},
     [PLAN_START] = {"on %h systemctl enable --now --no-block kedge", "Start %n on %h."},
     [PLAN_RESTART] = {"on %h systemctl restart kedge", "Restart %n on %h."},
     [PLAN_STOP] = {"on %h systemctl stop kedge", "Stop %n on %h."},
@@ -33,6 +36,7 @@ static const struct wording {
     [PLAN_WITHDRAW] = {"remind Remove %l from the endpoints of your clients.", "Remove %l from the endpoints of your clients."},
     [PLAN_IF_DATA] = {"if has_data %h %w; then", "If %n has WAL files in %w on %h:"},
     [PLAN_IF_MOVED] = {"if has_member %h %f %d %w; then", "If %d on %h has the data of %n:"},
+    [PLAN_IF_CUT_OFF] = {"if has_no_leader %i; then", "If %n still has no leader:"},
     [PLAN_ELSE] = {"else", "Otherwise:"},
     [PLAN_END] = {"fi", ""},
 };
@@ -42,15 +46,6 @@ static const struct wording {
 static const char *word(struct arena *arena, const char *text)
 {
     return shell_quote(arena, printable(arena, text));
-}
-
-static bool has_namesake(const struct plan_cluster *cluster, const struct plan_member *member)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < cluster->count; i++) {
-        count += strcmp(cluster->members[i].name, member->name) == 0;
-    }
-    return count > 1;
 }
 
 static const char *wal_dir(struct arena *arena, struct setup_items settings)
@@ -71,8 +66,10 @@ static const char *field(const struct plan_survey *s, const struct plan_step *st
         return arena_printf(arena, "%" PRIx64, m->id);
     case 'f':
         return arena_printf(arena, "%" PRIx64, step->former->id);
-    case 'm':
-        return field(s, step, m->started && !has_namesake(&s->cluster, m) ? 'n' : 'i');
+    case 's':
+        return host->setup == NULL ? "_silent" : "";
+    case 'a':
+        return host->has_known_edits ? " edited" : "";
     case 'h':
         return word(arena, host->address);
     case 'p':
@@ -99,7 +96,8 @@ static void print_steps(const struct plan_survey *s, const struct plan *plan, bo
     for (const struct plan_step *step = plan->steps; step < plan->steps + plan->count; step++) {
         const struct wording *wording = &wordings[step->action];
         const char *text = in_words && wording->words != NULL ? wording->words : wording->command;
-        const bool opens = step->action == PLAN_IF_DATA || step->action == PLAN_IF_MOVED || step->action == PLAN_ELSE;
+        const bool opens = step->action == PLAN_IF_DATA || step->action == PLAN_IF_MOVED ||
+                           step->action == PLAN_IF_CUT_OFF || step->action == PLAN_ELSE;
         in_branch = opens || (in_branch && step->action != PLAN_END);
         const bool is_for_clients = step->action == PLAN_WITHDRAW || step->action == PLAN_CHECK_GONE;
         if (*text == '\0' || (is_for_clients && !step->member->started)) {
@@ -137,6 +135,22 @@ bool plan_is_scriptable(const struct plan_survey *survey)
     return fits;
 }
 
+/* The steps fit only the directory and the members that they were decided for. */
+static void print_premises(const struct plan_survey *survey, const struct plan *plan, struct buffer *out)
+{
+    buffer_printf(out, "check_directory %s", survey->checksum);
+    for (size_t i = 0; i < survey->wanted->members.count; i++) {
+        buffer_printf(out, " %s", word(survey->arena, survey->cluster.members[i].name));
+    }
+    buffer_printf(out, "%s", plan->quorum ? "\ncheck_members" : "");
+    for (size_t i = 0; plan->quorum && i < survey->cluster.count; i++) {
+        if (survey->cluster.members[i].id != 0) {
+            buffer_printf(out, " %" PRIx64, survey->cluster.members[i].id);
+        }
+    }
+    buffer_printf(out, "\n");
+}
+
 /* A shell of its own stops at the first failure, and does not close the terminal that the block was pasted into. */
 void plan_print_script(const struct plan_survey *survey, const struct plan *plan, struct buffer *out)
 {
@@ -155,6 +169,7 @@ void plan_print_script(const struct plan_survey *survey, const struct plan *plan
                           word(arena, survey->hosts[i].listed_client_url));
         }
     }
+    print_premises(survey, plan, out);
     print_steps(survey, plan, false, out);
     buffer_printf(out, "END\n");
 }

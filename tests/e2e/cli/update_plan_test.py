@@ -26,6 +26,8 @@ def test_a_member_that_is_down_costs_neither_the_quorum_nor_its_data(site):
     site.on(last, "systemctl stop kedge")
     printed = site.sh(script.replace("--safe-to-stop", "--wait-timeout 1s --safe-to-stop"), fails=True)
     check("not safe to stop" in printed, printed)
+    for i in others:
+        site.on(i, "! grep ^quota /etc/kedge/kedge.yaml")
 
     host = Path(site.hosts.top, f"10.0.0.{last}/pid")
     away = host.rename(host.with_name("away"))
@@ -40,6 +42,7 @@ def test_a_member_that_is_down_costs_neither_the_quorum_nor_its_data(site):
 def test_harmful_changes_and_edits_on_a_host_are_refused(site):
     site.start()
     for old, new, cause in [("m3:", "n3:", "is named m3"), ("/var/lib/kedge", "/var/lib/other", "without its data"),
+                            ("\nsettings:", "\nsetings:", "setings"),
                             ("\nsettings:\n", "\nsettings:\n  quota-backend-bytes: 1000\n", "would stop all writes")]:
         site.edit(old, new)
         site.refused(cause)

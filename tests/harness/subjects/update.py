@@ -59,8 +59,8 @@ class Site:
         return script
 
     def refused(self, cause):
-        printed = self.sh("kedgeutl init prod --update", fails=True)
-        check(cause in printed and "sh -e" not in printed, printed)
+        printed = self.sh("kedgeutl init prod --update | sh", fails=True)
+        check(cause in printed and "commands remain" not in printed, printed)
         return printed
 
     def ids(self):

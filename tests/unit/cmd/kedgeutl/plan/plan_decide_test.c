@@ -14,6 +14,7 @@ enum { ADDRESSES = 12, SEEDS = 5000, NO_SABOTAGE = -1 };
 struct machine {
     uint64_t data; /* the member whose WAL it has; 0 = none */
     bool running, enabled, unreachable;
+    bool identified, checked;          /* in this run: whose it is; its new files */
     int address, serves_at;            /* in its files; in its process */
     int files, settings, certificates; /* versions */
 };
@@ -120,7 +121,12 @@ static bool change_membership(struct world *w, enum plan_action action, int at, 
 static bool run_on_host(struct world *w, enum plan_action action, int at)
 {
     struct machine *m = w->addresses[at].machine;
+    m->identified |= action == PLAN_CHECK_HOST || action == PLAN_CHECK_NEW_HOST || action == PLAN_CHECK_OLD_HOST ||
+                     action == PLAN_RETIRE;
+    m->checked |= action == PLAN_CHECK_CONFIG;
+    require(w, m->identified, "a host was not identified");
     if (action == PLAN_COPY) {
+        require(w, m->checked, "files were not checked");
         m->files = w->settings;
         m->address = at;
     }
@@ -157,6 +163,9 @@ static bool run_step(struct world *w, const struct plan_step *step, int at, int 
     case PLAN_REMOVE:
     case PLAN_READDRESS:
         return has_quorum(w, -1) && change_membership(w, step->action, at, &w->addresses[former]);
+    case PLAN_REVIVE:
+        return !m->unreachable && run_on_host(w, PLAN_CHECK_CONFIG, at) && run_on_host(w, PLAN_COPY, at) &&
+               run_on_host(w, PLAN_START, at);
     case PLAN_RETIRE:
         return m->unreachable || m->address != at ? !step->member->up : run_on_host(w, step->action, at);
     default:
@@ -211,6 +220,7 @@ static void observe(struct world *w, struct plan_cluster *out, int *places)
     }
     for (int i = 0; i < w->used; i++) {
         const struct address *a = &w->addresses[i];
+        a->machine->identified = a->machine->checked = false;
         const bool reports = a->wanted && is_up(w, i);
         if (a->wanted || a->id != 0) {
             places[out->count] = i;
@@ -222,6 +232,7 @@ static void observe(struct world *w, struct plan_cluster *out, int *places)
                                      .started = a->id != 0 && a->started,
                                      .leader = i == w->leader && has_quorum(w, -1),
                                      .up = is_up(w, i),
+                                     .cut_off = reports && !has_quorum(w, -1),
                                      .old_certificates = reports && a->machine->certificates != w->certificates,
                                      .old_files = reports && a->machine->files != w->settings,
                                      .old_settings = reports && a->machine->settings != w->settings};
@@ -247,6 +258,8 @@ static bool update(struct world *w, bool unlucky)
         if (s->action == PLAN_IF_DATA || s->action == PLAN_IF_MOVED) {
             skips = skipped || (s->action == PLAN_IF_DATA ? m->data == 0 : m->data != w->addresses[former].id);
             goes_on = !m->unreachable;
+        } else if (s->action == PLAN_IF_CUT_OFF) {
+            skips = had_quorum || !is_up(w, at);
         } else if (s->action == PLAN_ELSE || s->action == PLAN_END) {
             skips = s->action == PLAN_ELSE && !skips;
         } else if (!skips && !skipped) {
@@ -255,8 +268,10 @@ static bool update(struct world *w, bool unlucky)
             require(w, s->action != PLAN_RESTART || !leader_restarted, "the leader was not restarted last");
             leader_restarted |= s->action == PLAN_RESTART && at == w->leader;
             /* No check can cover a failure between itself and the stop that it guards. */
-            const bool is_guarded =
-                s->action == PLAN_SAFE_TO_STOP || (s->action == PLAN_COPY && s[1].action == PLAN_STOP);
+            const bool stops_next = s->action == PLAN_COPY && (s[1].action == PLAN_STOP || s[1].action == PLAN_RESTART);
+            const bool is_guarded = s->action == PLAN_SAFE_TO_STOP || stops_next;
+            require(w, s->action != PLAN_COPY || !s->member->old_settings || stops_next || plan.omits_restarts,
+                    "settings were installed before their restart was due");
             if (unlucky && !is_guarded && below(w, 25) == 0) {
                 fail_machine(w, false);
             }
@@ -337,6 +352,8 @@ static void test_the_model_notices_a_missing_step(void **state)
         {PLAN_SAFE_TO_STOP, "a step cost the quorum"},
         {PLAN_IF_DATA, "a member with data was replaced"},
         {PLAN_RETIRE, "a removed member is still enabled"},
+        {PLAN_CHECK_HOST, "a host was not identified"},
+        {PLAN_CHECK_CONFIG, "files were not checked"},
         {PLAN_PROMOTE, "steps remain"},
     };
     (void)state;
