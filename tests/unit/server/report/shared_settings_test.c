@@ -132,7 +132,7 @@ static void test_hashes_are_stable(void **state)
     for (size_t i = 0; i < vitals.n_settings; i++) {
         sum += vitals.settings[i]->hash;
     }
-    assert_int_equal(sum, 0x35159853);
+    assert_int_equal(sum, 0x0f4be77f);
 }
 
 static int tear_down(void **state)
