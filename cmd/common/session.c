@@ -292,7 +292,7 @@ static int open_settings(struct session *s, struct cli_call *call, bool known)
         return status;
     }
     s->login.endpoints = s->endpoints;
-    if ((status = printer_select_format(&s->printer, call->command->path, cli_string(call, "write-out"))) != 0) {
+    if ((status = printer_select_format(&s->printer, call)) != 0) {
         return status;
     }
     s->printer.hex = cli_bool(call, "hex");

@@ -1,5 +1,6 @@
 /* The commands, flags and help texts of kedgectl: those of etcdctl 3.7.1 (see etcdctl.tsv), and kedge's own. */
 #include "cmd/kedgeutl/commands.h"
+#include "cmd/common/kubernetes/keys.h"
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/identity.h"
 #include "cmd/kedgeutl/restore/restore_point.h"
@@ -73,6 +74,7 @@ static const struct cli_flag get_flags[] = {
     NUMBER("min-mod-rev", "get only keys last modified at or after this revision"),
     NUMBER("max-mod-rev", "get only keys last modified at or before this revision"),
     BOOL("stream", "stream the response in chunks (RangeStream)"),
+    KUBERNETES_KEYS_FLAG,
     END,
 };
 
@@ -104,6 +106,7 @@ static const struct cli_flag watch_flags[] = {
     NUMBER("rev", "start watching at this revision"),
     BOOL("prev-kv", "print the previous key-value pair with each event"),
     BOOL("progress-notify", "request periodic progress notifications from the server"),
+    KUBERNETES_KEYS_FLAG,
     END,
 };
 
@@ -227,6 +230,7 @@ static const struct cli_flag undelete_flags[] = {
      "read the keys from a snapshot file, a backup directory or s3://BUCKET/PREFIX"},
     RESTORE_POINT_FLAGS,
     IDENTITY_FLAG,
+    KUBERNETES_KEYS_FLAG,
     BOOL("dry-run", "print what would be restored, and write nothing"),
     BOOL("force", "allow keys under /registry/, which belong to Kubernetes"),
     END,

@@ -1,5 +1,6 @@
 /* Stored Kubernetes objects: what decodes must print as JSON that is valid, safe for a terminal, and stable when it is
- * decoded again. The input is a stored value, which is also compared with a second one after "\n\n\n". */
+ * decoded again. The input is a stored value, which is also compared with a second one after "\n\n\n". The first part is
+ * also parsed as an EncryptionConfiguration, whose keys decrypt the second. */
 #include "base/check.h"
 #include "base/pb/pb.h"
 #include "base/text/json_scan.h"
@@ -23,9 +24,10 @@ static void check_change(void *arg, struct bytes path, const struct json_tree *b
     CHECK(path.len > 0 && (before != NULL || after != NULL));
 }
 
-static const struct json_tree *check_value(struct arena *arena, struct bytes value)
+static const struct json_tree *check_value(struct arena *arena, const struct kubernetes_keys *keys, struct bytes value)
 {
-    const struct kubernetes_object object = kubernetes_decode(arena, value);
+    const struct kubernetes_object object =
+        kubernetes_decode(arena, keys, bytes_str("/other/configmaps/shop/c"), value);
     CHECK((object.tree == NULL) == (object.error != NULL));
     check_printable(bytes_str(object.error != NULL ? object.error : object.warning != NULL ? object.warning : ""));
     if (object.tree == NULL) {
@@ -56,9 +58,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena arena = {0};
     const uint8_t *split = size == 0 ? NULL : memmem(data, size, "\n\n\n", 3);
     const size_t first_len = split != NULL ? (size_t)(split - data) : size;
-    const struct json_tree *first = check_value(&arena, bytes_of(data, first_len));
+    struct kubernetes_keys keys;
+    const char *error = kubernetes_keys_parse(&arena, bytes_of(data, first_len), &keys);
+    check_printable(bytes_str(error != NULL ? error : ""));
+    const struct json_tree *first = check_value(&arena, NULL, bytes_of(data, first_len));
     const struct json_tree *second =
-        split != NULL ? check_value(&arena, bytes_of(split + 3, size - first_len - 3)) : NULL;
+        split != NULL ? check_value(&arena, &keys, bytes_of(split + 3, size - first_len - 3)) : NULL;
     if (first != NULL && second != NULL) {
         changes_visit(&arena, first, second, check_change, NULL);
     }

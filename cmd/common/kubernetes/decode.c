@@ -11,6 +11,7 @@
 #include <time.h>
 
 #define PROTOBUF_MAGIC bytes_of("k8s", 4)
+#define ENCRYPTED_MAGIC bytes_str("k8s:enc:")
 /* RFC 3339 has the years 0 to 9999. Go's zero time is the start of the year 1. */
 #define FIRST_TIME_S INT64_C(-62167219200)
 #define ZERO_TIME_S INT64_C(-62135596800)
@@ -326,13 +327,10 @@ static struct kubernetes_object decode_envelope(struct arena *arena, struct byte
     return out;
 }
 
-struct kubernetes_object kubernetes_decode(struct arena *arena, struct bytes value)
+static struct kubernetes_object decode_plaintext(struct arena *arena, struct bytes value)
 {
     if (bytes_has_prefix(value, PROTOBUF_MAGIC)) {
         return decode_envelope(arena, bytes_skip(value, PROTOBUF_MAGIC.len));
-    }
-    if (bytes_has_prefix(value, bytes_str("k8s:enc:"))) {
-        return failure("is encrypted by the API server");
     }
     if (bytes_has_prefix(value, bytes_str("\xd9\xd9\xf7"))) {
         return failure("is stored as CBOR");
@@ -348,6 +346,66 @@ struct kubernetes_object kubernetes_decode(struct arena *arena, struct bytes val
         error = "is malformed JSON, or is nested too deeply";
     }
     return (struct kubernetes_object){.error = error, .foreign = true};
+}
+
+/* Removes the text up to the next colon, and returns it escaped. */
+static const char *take_label(struct arena *arena, struct bytes *rest)
+{
+    const uint8_t *colon = rest->len == 0 ? NULL : memchr(rest->data, ':', rest->len);
+    if (colon == NULL) {
+        return "(unnamed)";
+    }
+    const struct bytes label = bytes_of(rest->data, (size_t)(colon - rest->data));
+    *rest = bytes_skip(*rest, label.len + 1);
+    return escaped(arena, label);
+}
+
+static const char *why_encrypted(struct arena *arena, struct bytes value, bool has_file, bool has_name)
+{
+    struct bytes rest = bytes_skip(value, ENCRYPTED_MAGIC.len);
+    const char *provider = take_label(arena, &rest);
+    const char *version = take_label(arena, &rest);
+    if ((strcmp(provider, "aescbc") != 0 && strcmp(provider, "aesgcm") != 0) || strcmp(version, "v1") != 0) {
+        return arena_printf(arena,
+                            "is encrypted by the API server with %s %s, which kedge cannot decrypt. "
+                            "Read it through a second API server: see docs/reference/encrypted-objects.md",
+                            provider, version);
+    }
+    const char *advice = "Pass the API server's --" KUBERNETES_KEYS_FLAG_NAME;
+    if (has_name) {
+        advice = "The file's key of that name is wrong, or the value is corrupt or was moved. "
+                 "Pass the file from the time when the object was written";
+    } else if (has_file) {
+        advice = "The file has no such key. Pass the file from the time when the object was written";
+    }
+    return arena_printf(arena, "is encrypted by the API server with the %s key %s. %s", provider,
+                        take_label(arena, &rest), advice);
+}
+
+struct kubernetes_object kubernetes_decode(struct arena *arena, const struct kubernetes_keys *keys, struct bytes path,
+                                           struct bytes value)
+{
+    if (!bytes_has_prefix(value, ENCRYPTED_MAGIC)) {
+        return decode_plaintext(arena, value);
+    }
+    bool has_name = false;
+    for (const struct kubernetes_key *key = keys != NULL ? keys->first : NULL; key != NULL; key = key->next) {
+        if (!bytes_has_prefix(value, key->prefix)) {
+            continue;
+        }
+        has_name = true;
+        struct arena attempt = {0};
+        struct bytes plain;
+        if (kubernetes_key_decrypt(&attempt, key, path, value, &plain)) {
+            const struct kubernetes_object object = decode_plaintext(&attempt, plain);
+            if (!object.foreign) { /* a wrong aescbc key gives random bytes */
+                arena_join(arena, &attempt);
+                return object;
+            }
+        }
+        arena_free(&attempt);
+    }
+    return (struct kubernetes_object){.error = why_encrypted(arena, value, keys != NULL, has_name), .encrypted = true};
 }
 
 void kubernetes_set_revision(struct arena *arena, struct json_tree *object, int64_t revision)

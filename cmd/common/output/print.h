@@ -46,8 +46,9 @@ void print_json_hashes(struct printer *p, const struct endpoint_hash *items, siz
 
 /* Both report what they cannot decode on standard error. For get, that is an error, whose exit status is returned. */
 int print_kubernetes_get(struct printer *p, const Etcdserverpb__RangeResponse *r);
-/* Shows a deletion by its previous value, so the watch must ask for those. */
-void print_kubernetes_watch(struct printer *p, const Etcdserverpb__WatchResponse *r);
+/* Shows a deletion by its previous value, so the watch must ask for those. Fails only for a value that the
+ * given keys do not decrypt. */
+int print_kubernetes_watch(struct printer *p, const Etcdserverpb__WatchResponse *r);
 
 struct table print_table_get(struct printer *p, const Etcdserverpb__RangeResponse *r);
 struct table print_table_count(struct printer *p, const Etcdserverpb__RangeResponse *r);

@@ -3,6 +3,7 @@
 #include "cmd/common/output/printer.h"
 #include "base/cli/cli.h"
 #include "base/pb/pb.h"
+#include "cmd/common/kubernetes/keys.h"
 #include "cmd/common/output/json.h"
 #include "cmd/common/output/print.h"
 #include <errno.h>
@@ -25,19 +26,24 @@ bool printer_find_format(const char *name, enum print_format *out)
     return false;
 }
 
-int printer_select_format(struct printer *p, const char *command, const char *name)
+int printer_select_format(struct printer *p, struct cli_call *call)
 {
-    if (strcmp(name, formats[PRINT_KUBERNETES]) != 0) {
-        return printer_find_format(name, &p->format)
-                   ? CLI_OK
-                   : cli_fail(CLI_BAD_FEATURE, "unsupported output format%s",
-                              cli_advice(" (simple, json, table, fields, protobuf or kubernetes)"));
+    const char *command = call->command->path, *name = cli_string(call, "write-out");
+    const bool prints_values = strcmp(command, "get") == 0 || strcmp(command, "watch") == 0;
+    const bool decodes = prints_values || strcmp(command, "undelete") == 0;
+    if (strcmp(name, formats[PRINT_KUBERNETES]) == 0) {
+        p->format = PRINT_KUBERNETES;
+    } else if (!printer_find_format(name, &p->format)) {
+        return cli_fail(CLI_BAD_FEATURE, "unsupported output format%s",
+                        cli_advice(" (simple, json, table, fields, protobuf or kubernetes)"));
     }
-    if (strcmp(command, "get") != 0 && strcmp(command, "watch") != 0 && strcmp(command, "undelete") != 0) {
+    if (p->format == PRINT_KUBERNETES && !decodes) {
         return cli_fail(CLI_BAD_FEATURE, "the output format kubernetes is for get and watch, not for %s", command);
     }
-    p->format = PRINT_KUBERNETES;
-    return CLI_OK;
+    if (p->format != PRINT_KUBERNETES && prints_values && cli_given(call, KUBERNETES_KEYS_FLAG_NAME)) {
+        return cli_fail(CLI_BAD_ARGS, "--" KUBERNETES_KEYS_FLAG_NAME " requires --write-out=kubernetes");
+    }
+    return decodes ? kubernetes_keys_find(call, &p->keys) : CLI_OK;
 }
 
 void printer_flush(struct printer *p)
@@ -134,8 +140,7 @@ int printer_watch(struct printer *p, const Etcdserverpb__WatchResponse *r)
         print_json_watch(p, r);
         return 0;
     case PRINT_KUBERNETES:
-        print_kubernetes_watch(p, r);
-        return 0;
+        return print_kubernetes_watch(p, r);
     default: /* omit the fields that etcd's client does not expose */
         plain.watch_id = 0;
         plain.fragment = false;

@@ -13,19 +13,23 @@
 
 enum print_format { PRINT_SIMPLE, PRINT_FIELDS, PRINT_JSON, PRINT_TABLE, PRINT_PROTOBUF, PRINT_KUBERNETES };
 
+struct cli_call;
+struct kubernetes_keys;
+
 struct printer {
     enum print_format format;
-    bool hex;        /* --hex */
-    bool value_only; /* --print-value-only */
-    bool count_only; /* --count-only */
+    bool hex;                           /* --hex */
+    bool value_only;                    /* --print-value-only */
+    bool count_only;                    /* --count-only */
+    const struct kubernetes_keys *keys; /* --encryption-provider-config, or NULL */
     struct buffer out;
     struct arena *arena;
 };
 
 /* Looks up one of etcdctl's formats by name, such as "simple". Returns false if there is none. */
 bool printer_find_format(const char *name, enum print_format *out);
-/* Sets the format for a command of kedgectl, such as "get". Returns 0, or prints an error and returns an exit status. */
-int printer_select_format(struct printer *p, const char *command, const char *name);
+/* Sets the format and the keys from kedgectl's flags. Returns 0, or prints an error and returns an exit status. */
+int printer_select_format(struct printer *p, struct cli_call *call);
 /* True for human-readable formats, which may include extra messages. */
 static inline bool printer_is_text(const struct printer *p)
 {

@@ -45,7 +45,8 @@ static void take_key(struct namespace_recovery *n, const struct undelete_key *ke
         counts->transient++;
         return;
     }
-    const struct kubernetes_object decoded = kubernetes_decode(n->u->arena, key->value);
+    const struct kubernetes_object decoded =
+        kubernetes_decode(n->u->arena, n->u->session.printer.keys, key->key, key->value);
     struct json_tree *metadata = json_tree_get(decoded.tree, "metadata");
     if (decoded.tree == NULL || metadata == NULL || metadata->type != JSON_TREE_OBJECT) {
         kubernetes_warn(key->key, decoded.tree == NULL ? decoded.error : "has no metadata");

@@ -83,7 +83,8 @@ static int find_living(const struct namespace_recovery *n, const struct keymap *
     int status = undelete_current_revision(&now, &now.revision);
     status = status != CLI_OK ? status : namespace_load(&now, has_name, names);
     for (size_t i = 0; status == CLI_OK && i < now.keys.count; i++) {
-        const struct json_tree *owner = kubernetes_decode(u->arena, now.keys.items[i].value).tree;
+        const struct json_tree *owner =
+            kubernetes_decode(u->arena, u->session.printer.keys, now.keys.items[i].key, now.keys.items[i].value).tree;
         const struct json_tree *metadata = json_tree_get(owner, "metadata");
         if (json_tree_get_string(metadata, "namespace").len == 0 && !namespace_is_terminating(owner)) {
             add(u->arena, uids, json_tree_get_string(metadata, "uid"));

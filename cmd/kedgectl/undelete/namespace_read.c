@@ -36,9 +36,9 @@ bool namespace_is_terminating(const struct json_tree *object)
 }
 
 /* Returns NULL, or the reason why the value cannot be decoded. */
-static const char *read_terminating(struct arena *arena, struct bytes value, bool *out)
+static const char *read_terminating(const struct namespace_recovery *n, struct bytes value, bool *out)
 {
-    const struct kubernetes_object object = kubernetes_decode(arena, value);
+    const struct kubernetes_object object = kubernetes_decode(n->u->arena, n->u->session.printer.keys, n->key, value);
     *out = namespace_is_terminating(object.tree);
     return object.error;
 }
@@ -96,7 +96,7 @@ static int skip_termination(const struct namespace_recovery *n, int64_t *revisio
             return strcmp(error, error_text(ERR_COMPACTED)) == 0 ? undelete_fail_compacted(u, *revision)
                                                                  : cli_fail(CLI_ERROR, "%s", error);
         }
-        error = kv == NULL ? NULL : read_terminating(u->arena, bytes_of(kv->value.data, kv->value.len), &terminating);
+        error = kv == NULL ? NULL : read_terminating(n, bytes_of(kv->value.data, kv->value.len), &terminating);
         if (error != NULL) {
             return cli_fail(CLI_ERROR, "%s %s", u->range, error);
         }
@@ -173,7 +173,7 @@ static void take_row(void *arg, int64_t revision, bool tombstone, const struct r
     s->newest = v;
     if (bytes_equal(row->key, s->n->key)) {
         bool ending = true;
-        const char *error = tombstone ? NULL : read_terminating(u->arena, v->key.value, &ending);
+        const char *error = tombstone ? NULL : read_terminating(s->n, v->key.value, &ending);
         s->invalid = error != NULL ? error : s->invalid;
         s->deletion = ending && (s->active || !s->seen) ? revision : s->deletion;
         s->active = !ending;

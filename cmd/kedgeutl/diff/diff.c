@@ -19,6 +19,7 @@ const struct cli_flag commands_diff_flags[] = {
     TEXT("prefix", "compare only keys with this prefix"),
     {"values", 0, CLI_BOOL, "false", NULL, false, "print values too, and the changed fields of Kubernetes objects"},
     IDENTITY_FLAG,
+    KUBERNETES_KEYS_FLAG,
     RESTORE_POINT_CHOICE_FLAGS,
     TEXT("cacert", "CA bundle for verifying a server's certificate (default: the system's CAs)"),
     TEXT("cert", "client certificate file for connecting to a server"),
@@ -76,6 +77,7 @@ struct printing {
     struct buffer out;
     bool json, values;
     size_t counts[4];
+    struct diff_objects objects;
 };
 
 static const char *const names[] = {"same", "created", "changed", "deleted"};
@@ -113,7 +115,7 @@ static void print_line(struct printing *p, enum change change, const struct pair
         }
     }
     buffer_printf(&p->out, "%s%s\n", time_s == 0 ? "" : "  ", when(time_s, time));
-    if (!p->values || diff_objects_lines(&p->out, if_live(pair->before), if_live(pair->after))) {
+    if (!p->values || diff_objects_lines(&p->objects, &p->out, if_live(pair->before), if_live(pair->after))) {
         return;
     }
     for (int i = 0; i < 2; i++) {
@@ -148,7 +150,7 @@ static void print_json(struct printing *p, enum change change, const struct pair
     json_side(p, "before", pair->before);
     json_side(p, "after", pair->after);
     if (p->values) {
-        diff_objects_json(&p->out, if_live(pair->before), if_live(pair->after));
+        diff_objects_json(&p->objects, &p->out, if_live(pair->before), if_live(pair->after));
     }
     if (change == DELETED && pair->after != NULL) {
         buffer_printf(&p->out, ",\"deleted_revision\":%lld", (long long)pair->after->deleted);
@@ -221,15 +223,23 @@ int commands_diff(struct cli_call *call)
             CLI_BAD_ARGS,
             "diff requires two arguments: each is a snapshot file, a backup directory or bucket, or a server URL");
     }
+    if (!values && cli_given(call, KUBERNETES_KEYS_FLAG_NAME)) {
+        return cli_fail(CLI_BAD_ARGS, "--" KUBERNETES_KEYS_FLAG_NAME " requires --values");
+    }
+    struct printing printing = {.values = values};
     int status = formats_find(call, &format);
     if (status == CLI_OK && format != PRINT_JSON && format != PRINT_SIMPLE) {
         status = cli_fail(CLI_BAD_FEATURE, "diff supports only the output formats simple and json");
     }
+    status = status != CLI_OK ? status : kubernetes_keys_find(call, &printing.objects.keys);
     status = status != CLI_OK ? status : diff_side_read(call, call->args[0], prefix, values, &before);
     status = status != CLI_OK ? status : diff_side_read(call, call->args[1], prefix, values, &after);
     if (status == CLI_OK) {
-        struct printing printing = {.json = format == PRINT_JSON, .values = values};
+        printing.json = format == PRINT_JSON;
         compare(&printing, &before, &after);
+    }
+    if (printing.objects.keys != NULL && printing.objects.encrypted > 0) {
+        return cli_fail(CLI_ERROR, "could not decrypt %zu of the changes", printing.objects.encrypted);
     }
     return status;
 }
