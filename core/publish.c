@@ -2,6 +2,7 @@
  * applied and the cluster's version is known (grpc.md, "Ports"). The same entry carries the lineage
  * (kv/cluster/lineage.h), so a member publishes again whenever it has new information about the lineage. */
 #include "core/core_impl.h"
+#include "kv/usage/volume.h"
 
 #include "base/canary.h"
 #include "base/check.h"
@@ -135,6 +136,7 @@ void publish_slice(struct core *core)
         corrupt_initial_over(core) && !repair_hash_holds_clients(core) && !fence_holds_clients(core) &&
         !join_quota_holds_clients(core)) {
         core->publish.ready = true;
+        kv_forget_writes(core->kv); /* the WAL replay and the catch-up are not traffic */
         if (core->publish.on_ready != NULL) {
             core->publish.on_ready(core->publish.on_ready_arg);
         }

@@ -117,7 +117,7 @@ struct http2 {
     size_t stream_count;
     struct http2_traffic {
         uint64_t calls, bytes;
-    } traffic, last, before; /* totals now, at the last server_sample_clients, and at the one before */
+    } traffic, last, before; /* totals of the closed streams, and at the last two server_sample_clients */
     size_t answering;        /* streams whose response is ready but not completely sent */
     size_t partial;          /* bytes of incomplete requests and of messages held back */
     size_t waiting;          /* bytes of requests that wait for admission */

@@ -15,6 +15,17 @@ size_t endpoints_count(const struct session *s)
     return count;
 }
 
+static const char *without_scheme(const char *url)
+{
+    const char *separator = strstr(url, "://");
+    return separator == NULL ? url : separator + 3;
+}
+
+bool endpoints_same(const char *a, const char *b)
+{
+    return strcmp(without_scheme(a), without_scheme(b)) == 0;
+}
+
 const char *endpoints_list_members(struct session *s, bool linearizable, Etcdserverpb__MemberListResponse **out)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
@@ -46,7 +57,7 @@ size_t endpoints_of_member(const struct session *s, const Etcdserverpb__Member *
     return count;
 }
 
-const char *endpoints_find(struct session *s, const char *const **out, size_t *count)
+static const char *find_endpoints(struct session *s, const char *const **out, size_t *count)
 {
     Etcdserverpb__MemberListResponse *members;
     *out = s->endpoints;
@@ -78,7 +89,7 @@ int endpoints_open(struct session *s, struct cli_call *call, const char *const *
     if (status != 0) {
         return status;
     }
-    const char *error = endpoints_find(s, out, count);
+    const char *error = find_endpoints(s, out, count);
     return error == NULL ? 0 : session_end(s, cli_fail(CLI_ERROR, "%s", error));
 }
 

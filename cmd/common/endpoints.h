@@ -7,6 +7,8 @@
 
 /* The number of the session's endpoints. */
 size_t endpoints_count(const struct session *s);
+/* Whether two endpoints differ at most in their scheme. */
+bool endpoints_same(const char *a, const char *b);
 /* Returns NULL or an error message. A list that is not linearizable needs no leader. */
 const char *endpoints_list_members(struct session *s, bool linearizable, Etcdserverpb__MemberListResponse **out);
 /* Stores a member's client URLs in `out`, except those that must not get the session's credentials (client_may_use),
@@ -16,8 +18,6 @@ size_t endpoints_of_member(const struct session *s, const Etcdserverpb__Member *
  * client URLs of all members. Returns 0, and the caller must end the session; or prints an error and returns an exit
  * status. */
 int endpoints_open(struct session *s, struct cli_call *call, const char *const **out, size_t *count);
-/* Like endpoints_open, for a session that is already open. Returns NULL or an error message. */
-const char *endpoints_find(struct session *s, const char *const **out, size_t *count);
 /* Creates a client for one endpoint with the session's settings. The caller frees it. */
 struct client *endpoints_client(const struct session *s, const char *endpoint);
 

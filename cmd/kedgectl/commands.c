@@ -212,7 +212,7 @@ static const struct cli_flag top_flags[] = {
      "group keys by this many path segments after the prefix; 0 = by resource type"},
     TIME("interval", "2s", "refresh interval"),
     BOOL("once", "print once and exit, even on a terminal"),
-    {"cluster", 0, CLI_BOOL, "true", NULL, false, "query all members for clients, watchers and events"},
+    {"cluster", 0, CLI_BOOL, "true", NULL, false, "query all members, not only --endpoints"},
     END,
 };
 static const struct cli_flag history_flags[] = {

@@ -267,6 +267,11 @@ void vitals_second(struct vitals *v)
 
 /* --- reporting ---------------------------------------------------------------------------------------------------- */
 
+uint64_t vitals_started_ms(const struct vitals *v)
+{
+    return v->started_ms;
+}
+
 static Kedgepb__Pace *report_pace(const struct vitals *v, struct arena *arena, size_t field,
                                   const struct core_pace *last)
 {

@@ -77,6 +77,8 @@ struct vitals {
 
 /* Takes a sample. Call it once a second, after a turn of the core. */
 void vitals_second(struct vitals *vitals);
+/* The time of the first sample, on the core's clock. */
+uint64_t vitals_started_ms(const struct vitals *vitals);
 /* A peer has announced a clean stop. Its link is `restarting` until the peer reconnects, for at most five minutes. */
 void vitals_peer_stopping(struct vitals *vitals, uint64_t id);
 /* The member `from` starts on restored data, at this address (core/takeover.h). If the cluster has another member there,

@@ -17,6 +17,16 @@ static void cancelled(struct call *call, int reason)
     usage_cancel(&((struct usage_call *)call->state)->usage);
 }
 
+static Kedgepb__UsageCounters *describe_counters(const struct services *services, struct arena *arena)
+{
+    Kedgepb__UsageCounters *counters = vitals_new(arena, UsageCounters, usage_counters);
+    counters->started_ms = services->vitals == NULL ? 0 : vitals_started_ms(services->vitals);
+    counters->now_ms = loop_now_ms(services->loop);
+    counters->snapshots = core_stats(services->core).snapshots_installed_total;
+    counters->behind = !core_ready(services->core) || core_raft_status(services->core).leader == 0;
+    return counters;
+}
+
 static void answer(struct usage *usage, bool too_many)
 {
     const struct usage_call *u = container_of(usage, struct usage_call, usage);
@@ -33,6 +43,7 @@ static void answer(struct usage *usage, bool too_many)
     response.header = &header;
     response.groups = usage->groups;
     response.n_groups = usage->count < limit ? usage->count : limit;
+    response.counters = describe_counters(usage->services, usage->arena);
     response.all = &usage->all;
     response.group_count = usage->count;
     call_reply(u->call, &response.base);

@@ -14,6 +14,7 @@ struct group {
     struct traffic_counts counts;
     uint64_t reported_writes; /* writes that traffic_busiest has already counted */
     uint64_t reported_bytes;  /* the same for traffic_heaviest */
+    uint64_t inherited;       /* the rank of the group that it replaced */
     size_t place;             /* in traffic.groups */
     bool direct;              /* see traffic_group */
     uint8_t name[];
@@ -25,6 +26,7 @@ struct traffic {
     size_t count;
     struct group *recent[RECENT];
     unsigned next_recent;
+    struct traffic_counts dropped; /* the sum of the replaced groups; `resets` is their number */
 };
 
 struct traffic *traffic_new(uint64_t seed)
@@ -68,33 +70,50 @@ struct bytes traffic_group(struct bytes key, size_t skip, unsigned parts, bool *
     return bytes_of(key.data, end);
 }
 
-static uint64_t total(const struct group *group)
+/* A new group inherits the rank of the one that it replaces, as in the Space-Saving algorithm. Otherwise two new busy
+ * groups would replace each other forever. */
+static uint64_t rank(const struct group *group)
 {
-    return group->counts.writes + group->counts.reads;
+    return group->inherited + group->counts.writes + group->counts.reads;
 }
 
 static struct group *least(const struct traffic *traffic)
 {
     struct group *least = traffic->groups[0];
+    uint64_t lowest = rank(least);
     for (size_t i = 1; i < traffic->count; i++) {
-        least = total(traffic->groups[i]) < total(least) ? traffic->groups[i] : least;
+        if (rank(traffic->groups[i]) < lowest) {
+            least = traffic->groups[i];
+            lowest = rank(least);
+        }
     }
     return least;
 }
 
+static void add_counts(struct traffic_counts *sum, const struct traffic_counts *more)
+{
+    sum->writes += more->writes;
+    sum->written_bytes += more->written_bytes;
+    sum->reads += more->reads;
+    sum->read_bytes += more->read_bytes;
+}
+
 static struct group *add(struct traffic *traffic, struct bytes name, bool direct)
 {
+    struct group *group = mem_zalloc(sizeof *group + name.len);
     size_t place = traffic->count;
     if (place == GROUPS) {
         struct group *gone = least(traffic);
         place = gone->place;
+        group->inherited = rank(gone);
+        group->counts.resets = ++traffic->dropped.resets;
+        add_counts(&traffic->dropped, &gone->counts);
         keymap_remove(&traffic->by_name, &gone->by_name);
         memset(traffic->recent, 0, sizeof traffic->recent);
         free(gone);
     } else {
         traffic->count++;
     }
-    struct group *group = mem_zalloc(sizeof *group + name.len);
     memcpy(group->name, name.data, name.len);
     group->place = place;
     group->direct = direct;
@@ -144,6 +163,19 @@ void traffic_read(struct traffic *traffic, struct bytes key, uint64_t bytes)
     }
 }
 
+void traffic_forget_writes(struct traffic *traffic)
+{
+    if (traffic == NULL) {
+        return;
+    }
+    traffic->dropped.writes = traffic->dropped.written_bytes = 0;
+    for (size_t i = 0; i < traffic->count; i++) {
+        struct group *group = traffic->groups[i];
+        group->counts.writes = group->counts.written_bytes = 0;
+        group->reported_writes = group->reported_bytes = group->inherited = 0;
+    }
+}
+
 struct bytes traffic_busiest(struct traffic *traffic, uint64_t *writes)
 {
     struct bytes busiest = {0};
@@ -186,17 +218,23 @@ bool traffic_of(const struct traffic *traffic, struct bytes prefix, bool direct,
 {
     bool shorter;
     *out = (struct traffic_counts){0};
-    if (traffic == NULL || prefix.len > TRAFFIC_NAME_MAX ||
-        (traffic_group(prefix, 0, 0, &shorter).len < prefix.len && !shorter)) {
+    if (traffic == NULL || prefix.len > TRAFFIC_NAME_MAX) {
         return false;
+    }
+    const struct bytes around = traffic_group(prefix, 0, 0, &shorter);
+    if (around.len < prefix.len && (!shorter || direct || keymap_find(&traffic->by_name, around) != NULL)) {
+        return false;
+    }
+    if (prefix.len == 0 && !direct) {
+        add_counts(out, &traffic->dropped);
+    } else {
+        out->resets = traffic->dropped.resets;
     }
     for (size_t i = 0; i < traffic->count; i++) {
         const struct group *group = traffic->groups[i];
         if (matches(group, prefix, direct)) {
-            out->writes += group->counts.writes;
-            out->written_bytes += group->counts.written_bytes;
-            out->reads += group->counts.reads;
-            out->read_bytes += group->counts.read_bytes;
+            add_counts(out, &group->counts);
+            out->resets = direct || !shorter ? group->counts.resets : out->resets; /* only one group can match */
         }
     }
     return true;

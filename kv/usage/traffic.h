@@ -1,5 +1,5 @@
-/* Read and write counts per key group since the process started. Every member counts all writes as it applies them,
- * and the reads that it serves itself. The counts are in memory only.
+/* Read and write counts per key group since the process started. Every member counts all writes as it applies them
+ * once it is ready, and the reads that it serves itself. The counts are in memory only.
  *
  * A group is the first two path segments of a key, such as "/registry/pods/". If the second has a dot, as Kubernetes
  * API groups do, it is the first three: "/registry/kyverno.io/admissionreports/". */
@@ -13,6 +13,8 @@
 
 struct traffic_counts {
     uint64_t writes, written_bytes, reads, read_bytes;
+    /* The table of groups is bounded. This changes whenever some of these counts may have been dropped; 0 = never. */
+    uint64_t resets;
 };
 
 struct traffic;
@@ -22,6 +24,7 @@ void traffic_free(struct traffic *traffic);
 /* These do nothing if `traffic` is NULL. */
 void traffic_wrote(struct traffic *traffic, struct bytes key, size_t bytes);
 void traffic_read(struct traffic *traffic, struct bytes key, uint64_t bytes);
+void traffic_forget_writes(struct traffic *traffic);
 /* Sums the groups with this prefix (with `direct`, only this group). False if the prefix is finer than a group. */
 bool traffic_of(const struct traffic *traffic, struct bytes prefix, bool direct, struct traffic_counts *out);
 

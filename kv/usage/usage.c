@@ -99,6 +99,11 @@ bool kv_traffic(const struct kv *kv, struct bytes prefix, bool direct, struct tr
     return traffic_of(kv->config.traffic, prefix, direct, out);
 }
 
+void kv_forget_writes(struct kv *kv)
+{
+    traffic_forget_writes(kv->config.traffic);
+}
+
 void kv_count_read(struct kv *kv, struct bytes key, uint64_t bytes)
 {
     traffic_read(kv->config.traffic, key, bytes);

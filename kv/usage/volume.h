@@ -11,5 +11,7 @@ struct kv;
 /* The size of all keys that exist now, without their history. It costs two searches of the index. */
 uint64_t kv_live_bytes(struct kv *kv);
 struct bytes kv_heaviest(struct kv *kv); /* see traffic_heaviest */
+/* Resets the write counts of all key groups. */
+void kv_forget_writes(struct kv *kv);
 
 #endif

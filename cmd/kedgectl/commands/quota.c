@@ -15,8 +15,8 @@
 
 /* --- reading usage from the server -------------------------------------------------------------------------------- */
 
-const char *usage_ask(struct session *s, struct arena *arena, const Kedgepb__UsageRequest *request,
-                      const Kedgepb__UsageResponse **out)
+static const char *usage_ask(struct session *s, struct arena *arena, const Kedgepb__UsageRequest *request,
+                             const Kedgepb__UsageResponse **out)
 {
     const struct session_call what = {"/kedgepb.Insight/Usage", true, s->timeout_ms};
     ProtobufCMessage *response = NULL;

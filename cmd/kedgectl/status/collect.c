@@ -162,16 +162,10 @@ static void ask_other_server(const struct session *s, struct client *client, str
     answer->response = &vitals->base;
 }
 
-static const char *without_scheme(const char *url)
-{
-    const char *separator = strstr(url, "://");
-    return separator == NULL ? url : separator + 3;
-}
-
 static void add_url(const char **urls, size_t *count, const char *url)
 {
     for (size_t i = 0; i < *count; i++) {
-        if (strcmp(without_scheme(urls[i]), without_scheme(url)) == 0) {
+        if (endpoints_same(urls[i], url)) {
             return;
         }
     }

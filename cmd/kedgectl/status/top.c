@@ -30,16 +30,11 @@ static const char *look(struct top *top, struct answers *answers)
 {
     struct top_answer *next = &answers->both[1 - answers->last];
     struct arena *arena = &top->s.call->arena;
-    const char *error = top->page->begin == NULL ? NULL : top->page->begin(top);
-    if (error != NULL) {
-        return error;
-    }
     arena_free(&next->arena);
     struct arena kept = *arena;
     *next = (struct top_answer){0};
     *arena = (struct arena){0};
-    error = top->page->ask(top, next);
-    next->at_ns = clock_monotonic_ns();
+    const char *error = top->page->ask(top, next);
     arena_join(&next->arena, arena);
     *arena = kept;
     answers->last = 1 - answers->last;
@@ -66,20 +61,22 @@ static int once(struct top *top, struct answers *answers)
 {
     struct printer *p = &top->s.printer;
     const char *error = look(top, answers);
-    if (error == NULL && p->format != PRINT_SIMPLE && p->format != PRINT_TABLE) {
-        return print_encoded(p, answers->both[answers->last].message);
-    }
-    if (error == NULL && top->page->has_rates) {
+    const bool encoded = p->format != PRINT_SIMPLE && p->format != PRINT_TABLE;
+    if (error == NULL && top->page->has_rates && !encoded) {
         usleep(SAMPLE_MS * 1000);
         error = look(top, answers);
     }
     if (error != NULL) {
         return cli_fail(CLI_ERROR, "%s", error);
     }
-    print(top, answers, &(struct top_screen){&p->out, p->arena, SIZE_MAX, SIZE_MAX, terminal_has_color(STDOUT_FILENO)});
-    if (answers->both[answers->last].missing != NULL) {
-        fprintf(stderr, "%s\n", answers->both[answers->last].missing);
+    const struct top_answer *last = &answers->both[answers->last];
+    if (last->missing != NULL) {
+        fprintf(stderr, "%s\n", last->missing);
     }
+    if (encoded) {
+        return print_encoded(p, last->message);
+    }
+    print(top, answers, &(struct top_screen){&p->out, p->arena, SIZE_MAX, SIZE_MAX, terminal_has_color(STDOUT_FILENO)});
     return CLI_OK;
 }
 
@@ -127,7 +124,6 @@ static void check_health(struct top *top, struct window *window)
     uint64_t timeout_ms = s->timeout_ms;
     *arena = (struct arena){0};
     s->timeout_ms = timeout_ms < HEALTH_TIMEOUT_MS ? timeout_ms : HEALTH_TIMEOUT_MS;
-    s->quiet = true;
     window->health.len = 0;
     if (status_collect(s, &status) == NULL) {
         overview_headline(&status.overview, window->color, &window->health);
@@ -135,7 +131,6 @@ static void check_health(struct top *top, struct window *window)
         buffer_printf(&window->health, "The cluster's health is unknown: run kedgectl status\n");
     }
     window->health_ns = clock_monotonic_ns();
-    s->quiet = false;
     s->timeout_ms = timeout_ms;
     arena_free(arena);
     *arena = kept;
@@ -263,8 +258,9 @@ static int settle(struct top *top, struct cli_call *call)
 
 const char top_about[] =
     "Shows the number and size of live keys, and the writes and reads per second, for each group of keys, such as\n"
-    "/registry/pods/ or /registry/kyverno.io/admissionreports/. Reads are those served by the queried member; writes\n"
-    "are cluster-wide. Reads and writes are counted per resource type, not in finer detail.\n"
+    "/registry/pods/ or /registry/kyverno.io/admissionreports/. Reads and writes are those of the whole cluster. They\n"
+    "are counted per resource type, not in finer detail. An unknown rate is shown as -, and one that lacks some\n"
+    "members ends with +.\n"
     "\n"
     "--by=clients lists the client connections of all members, busiest first. --by=watchers lists the watching\n"
     "clients and their backlog. --by=events lists recent cluster events.\n"
@@ -292,5 +288,6 @@ int verb_top(struct cli_call *call)
     status =
         goes_on ? live(&top, &answers, (int)(cli_number(call, "interval") / 1000000), &resize) : once(&top, &answers);
     forget(&answers);
+    arena_free(&top.members_arena);
     return session_end(&top.s, status);
 }

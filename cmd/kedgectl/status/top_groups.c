@@ -1,7 +1,7 @@
 /* The keys view of top: size, write rate and read rate for each group of keys. */
 #include "base/text/human.h"
 #include "base/text/terminal.h"
-#include "cmd/kedgectl/status/top.h"
+#include "cmd/kedgectl/status/top_usage.h"
 #include "cmd/kedgectl/status/usage.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,7 +13,7 @@
 
 struct row {
     const Kedgepb__UsageGroup *group;
-    double writes, written_bytes, reads, read_bytes; /* per second */
+    struct top_rate writes, reads;
 };
 
 struct view {
@@ -24,7 +24,8 @@ struct view {
 
 static double value_of(const struct row *row, unsigned order)
 {
-    const double values[TOP_GROUPS] = {(double)row->group->bytes, (double)row->group->keys, row->writes, row->reads};
+    const double values[TOP_GROUPS] = {(double)row->group->bytes, (double)row->group->keys, row->writes.per_s,
+                                       row->reads.per_s};
     return values[order];
 }
 
@@ -34,38 +35,16 @@ static int compare_rows(const void *a, const void *b, void *order)
     return (x < y) - (x > y);
 }
 
-static const Kedgepb__UsageGroup *find(const Kedgepb__UsageResponse *r, const Kedgepb__UsageGroup *wanted)
+static struct view view_of(struct arena *arena, const struct top_answer *now, const struct top_answer *before,
+                           unsigned order)
 {
+    const Kedgepb__UsageResponse *r = (const Kedgepb__UsageResponse *)now->message;
+    struct view view = {.rows = arena_alloc(arena, (r->n_groups + 1) * sizeof(struct row)), .count = r->n_groups};
     for (size_t i = 0; i < r->n_groups; i++) {
-        const ProtobufCBinaryData *name = &r->groups[i]->name;
-        if (bytes_equal(bytes_of(name->data, name->len), bytes_of(wanted->name.data, wanted->name.len))) {
-            return r->groups[i];
-        }
+        const Kedgepb__UsageGroup *group = r->groups[i];
+        view.rows[i] = (struct row){group, top_usage_writes(now, before, group), top_usage_reads(now, before, group)};
     }
-    return NULL;
-}
-
-/* Computes rates from two samples. They stay 0 if a server restart has reset the counters. */
-static struct row row_of(const Kedgepb__UsageGroup *now, const Kedgepb__UsageGroup *before, double seconds)
-{
-    struct row row = {.group = now};
-    if (before != NULL && now->writes >= before->writes && now->reads >= before->reads && seconds > 0) {
-        row.writes = (double)(now->writes - before->writes) / seconds;
-        row.written_bytes = (double)(now->written_bytes - before->written_bytes) / seconds;
-        row.reads = (double)(now->reads - before->reads) / seconds;
-        row.read_bytes = (double)(now->read_bytes - before->read_bytes) / seconds;
-    }
-    return row;
-}
-
-static struct view view_of(struct arena *arena, const Kedgepb__UsageResponse *now, const Kedgepb__UsageResponse *before,
-                           double seconds, unsigned order)
-{
-    struct view view = {.rows = arena_alloc(arena, (now->n_groups + 1) * sizeof(struct row)), .count = now->n_groups};
-    for (size_t i = 0; i < now->n_groups; i++) {
-        view.rows[i] = row_of(now->groups[i], find(before, now->groups[i]), seconds);
-    }
-    view.all = row_of(now->all, before->all, seconds);
+    view.all = (struct row){r->all, top_usage_writes(now, before, NULL), top_usage_reads(now, before, NULL)};
     qsort_r(view.rows, view.count, sizeof *view.rows, compare_rows, &order);
     return view;
 }
@@ -85,12 +64,21 @@ static void print_name(struct buffer *out, struct arena *arena, const Kedgepb__U
 #define WIDE 62
 #define LEAST_NAME 48
 
-static void print_rate(struct buffer *out, struct arena *arena, const Kedgepb__UsageGroup *group, double times,
-                       double bytes, bool wide)
+static const char *qualified(struct arena *arena, const struct top_rate *rate, const char *value)
 {
-    buffer_printf(out, " %9s", group->counted ? arena_printf(arena, "%.0f", times) : "-");
+    return rate->extent == TOP_UNKNOWN ? "-" : rate->extent == TOP_PARTIAL ? arena_printf(arena, "%s+", value) : value;
+}
+
+static const char *rate_text(struct arena *arena, const struct top_rate *rate)
+{
+    return qualified(arena, rate, human_number(arena, rate->per_s));
+}
+
+static void print_rate(struct buffer *out, struct arena *arena, const struct top_rate *rate, bool wide)
+{
+    buffer_printf(out, " %9s", rate_text(arena, rate));
     if (wide) {
-        buffer_printf(out, " %9s", group->counted ? human_bytes(arena, (uint64_t)bytes) : "-");
+        buffer_printf(out, " %9s", qualified(arena, rate, human_bytes(arena, (uint64_t)rate->bytes_per_s)));
     }
 }
 
@@ -105,8 +93,8 @@ static void print_view(const struct top_screen *screen, const struct view *view)
     for (size_t i = 0; i < view->count && i < screen->lines; i++) {
         const struct row *row = &view->rows[i];
         buffer_printf(out, "%9" PRIu64 " %9s", row->group->keys, human_bytes(arena, row->group->bytes));
-        print_rate(out, arena, row->group, row->writes, row->written_bytes, wide);
-        print_rate(out, arena, row->group, row->reads, row->read_bytes, wide);
+        print_rate(out, arena, &row->writes, wide);
+        print_rate(out, arena, &row->reads, wide);
         buffer_printf(out, "  ");
         print_name(out, arena, row->group, max_width);
     }
@@ -117,34 +105,41 @@ static void print_view(const struct top_screen *screen, const struct view *view)
 static const char *ask(struct top *top, struct top_answer *answer)
 {
     Kedgepb__UsageRequest request = KEDGEPB__USAGE_REQUEST__INIT;
-    const Kedgepb__UsageResponse *response = NULL;
     struct cli_call *call = top->s.call;
     request.prefix = call->arg_count == 1 ? session_arg(call, 0) : session_bytes("");
     request.depth = (uint32_t)cli_number(call, "depth");
     request.limit = ASKED;
     request.order = (Kedgepb__UsageRequest__Order)(top->page - top_groups);
-    const char *error = usage_ask(&top->s, &answer->arena, &request, &response);
-    answer->message = error == NULL ? &response->base : NULL;
+    const char *error =
+        top_ask(top, "/kedgepb.Insight/Usage", &request.base, &kedgepb__usage_response__descriptor, answer);
+    for (size_t i = 0; i < answer->part_count; i++) {
+        if (((const Kedgepb__UsageResponse *)answer->parts[i].message)->all == NULL) {
+            return "the server's response contains no usage total";
+        }
+    }
+    answer->message = error == NULL ? &top_usage_merge(answer, request.order)->base : NULL;
     return error;
 }
 
 static void print(const struct top *top, const struct top_answer *now, const struct top_answer *before,
                   const struct top_screen *screen)
 {
-    struct view view = view_of(screen->arena, (const Kedgepb__UsageResponse *)now->message,
-                               (const Kedgepb__UsageResponse *)before->message, top_seconds(now, before),
-                               (unsigned)(top->page - top_groups));
+    struct view view = view_of(screen->arena, now, before, (unsigned)(top->page - top_groups));
     if (screen->lines != SIZE_MAX) {
-        buffer_printf(screen->out, "%" PRIu64 " keys, %s, %.0f writes/s, %.0f reads/s; by %s\n", view.all.group->keys,
-                      human_bytes(screen->arena, view.all.group->bytes), view.all.writes, view.all.reads,
-                      top->page->by);
+        buffer_printf(screen->out, "%" PRIu64 " keys, %s, %s writes/s, %s reads/s; by %s\n", view.all.group->keys,
+                      human_bytes(screen->arena, view.all.group->bytes), rate_text(screen->arena, &view.all.writes),
+                      rate_text(screen->arena, &view.all.reads), top->page->by);
     }
     print_view(screen, &view);
+    const uint64_t groups = ((const Kedgepb__UsageResponse *)now->message)->group_count;
+    if (screen->lines == SIZE_MAX && groups > view.count) {
+        fprintf(stderr, "Only %zu of %" PRIu64 " groups are shown; give a prefix to see others\n", view.count, groups);
+    }
 }
 
 const struct top_page top_groups[TOP_GROUPS] = {
-    {'2', "bytes", true, NULL, ask, print},
-    {0, "keys", true, NULL, ask, print},
-    {0, "writes", true, NULL, ask, print},
-    {0, "reads", true, NULL, ask, print},
+    {'2', "bytes", true, ask, print},
+    {0, "keys", true, ask, print},
+    {0, "writes", true, ask, print},
+    {0, "reads", true, ask, print},
 };

@@ -1,7 +1,6 @@
 /* The views of top that query every member: members, clients, watchers and events. */
 #include "base/text/human.h"
 #include "base/text/terminal.h"
-#include "cmd/common/endpoints.h"
 #include "cmd/kedgectl/status/status.h"
 #include "cmd/kedgectl/status/top.h"
 #include "cmd/kedgectl/status/usage.h"
@@ -11,11 +10,6 @@
 #include <stdlib.h>
 
 /* --- requests ----------------------------------------------------------------------------------------------------- */
-
-static const char *begin(struct top *top)
-{
-    return top->endpoints != NULL ? NULL : endpoints_find(&top->s, &top->endpoints, &top->endpoint_count);
-}
 
 static void *join(struct arena *arena, void *list, size_t *count, void *more, size_t more_count)
 {
@@ -62,47 +56,23 @@ static int newer(const void *a, const void *b)
     return (x->time < y->time) - (x->time > y->time);
 }
 
-/* Whether an earlier response came from the same member, which may have several URLs. */
-static bool is_there(const struct endpoint_result *answers, size_t at)
-{
-    const Kedgepb__ActivityResponse *one = (const Kedgepb__ActivityResponse *)answers[at].response, *before;
-    for (size_t i = 0; i < at; i++) {
-        before = (const Kedgepb__ActivityResponse *)answers[i].response;
-        if (answers[i].error == NULL && before->header->member_id == one->header->member_id) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static top_print print_clients, print_watchers, print_events;
 
 static const char *ask_activity(struct top *top, struct top_answer *answer)
 {
     Kedgepb__ActivityRequest request = KEDGEPB__ACTIVITY_REQUEST__INIT;
     Kedgepb__ActivityResponse *all = arena_alloc(&answer->arena, sizeof *all);
-    const struct endpoint_request query = {{"/kedgepb.Insight/Activity", false, top->s.timeout_ms},
-                                           &request.base,
-                                           &kedgepb__activity_response__descriptor,
-                                           NULL,
-                                           true};
-    struct endpoint_result *answers = endpoints_ask(&top->s, top->endpoints, top->endpoint_count, &query);
-    const char *error = "no member has a client URL";
-    kedgepb__activity_response__init(all);
-    for (size_t i = 0; i < top->endpoint_count; i++) {
-        const Kedgepb__ActivityResponse *one = (const Kedgepb__ActivityResponse *)answers[i].response;
-        if (answers[i].error != NULL) {
-            error = answers[i].error;
-            answer->missing = arena_printf(&answer->arena, "Data from %s is missing (%s)",
-                                           usage_text(&answer->arena, answers[i].endpoint),
-                                           usage_text(&answer->arena, answers[i].error));
-        } else if (!is_there(answers, i)) {
-            all->header = one->header;
-            add(&answer->arena, all, one);
-        }
+    const char *error =
+        top_ask(top, "/kedgepb.Insight/Activity", &request.base, &kedgepb__activity_response__descriptor, answer);
+    if (error != NULL) {
+        return error;
     }
-    for (size_t i = 0; i < top->endpoint_count; i++) {
-        arena_join(&answer->arena, &answers[i].arena);
+    kedgepb__activity_response__init(all);
+    all->missing = arena_printf(&answer->arena, "%s", answer->missing == NULL ? "" : answer->missing);
+    for (size_t i = 0; i < answer->part_count; i++) {
+        const Kedgepb__ActivityResponse *one = (const Kedgepb__ActivityResponse *)answer->parts[i].message;
+        all->header = one->header;
+        add(&answer->arena, all, one);
     }
     all->n_clients = top->page->print == print_clients ? all->n_clients : 0; /* keep only this view's data */
     all->n_watches = top->page->print == print_watchers ? all->n_watches : 0;
@@ -110,8 +80,8 @@ static const char *ask_activity(struct top *top, struct top_answer *answer)
     qsort(all->clients, all->n_clients, sizeof *all->clients, busier);
     qsort(all->watches, all->n_watches, sizeof *all->watches, more_behind);
     qsort(all->events, all->n_events, sizeof *all->events, newer);
-    answer->message = all->header == NULL ? NULL : &all->base;
-    return answer->message == NULL ? error : NULL;
+    answer->message = &all->base;
+    return NULL;
 }
 
 static const char *ask_members(struct top *top, struct top_answer *answer)
@@ -160,8 +130,8 @@ static const Kedgepb__Client *find(const Kedgepb__ActivityResponse *r, const Ked
 {
     for (size_t i = 0; i < r->n_clients; i++) {
         const Kedgepb__Client *c = r->clients[i];
-        if (strcmp(c->address, wanted->address) == 0 && strcmp(c->member, wanted->member) == 0 &&
-            c->calls <= wanted->calls) {
+        if (strcmp(c->address, wanted->address) == 0 && strcmp(c->common_name, wanted->common_name) == 0 &&
+            c->calls <= wanted->calls && c->bytes <= wanted->bytes) {
             return c;
         }
     }
@@ -169,10 +139,10 @@ static const Kedgepb__Client *find(const Kedgepb__ActivityResponse *r, const Ked
 }
 
 /* Computes each client's rates from the two samples. A new client keeps the rates that its member reports. */
-static void settle_rates(const struct top_answer *now, const struct top_answer *before)
+static void settle_rates(const struct top_part *now, const struct top_part *before)
 {
     const Kedgepb__ActivityResponse *r = (const Kedgepb__ActivityResponse *)now->message;
-    double seconds = top_seconds(now, before);
+    double seconds = before == NULL ? 0 : top_seconds(now, before);
     for (size_t i = 0; i < r->n_clients && seconds > 0; i++) {
         Kedgepb__Client *client = r->clients[i];
         const Kedgepb__Client *then = find((const Kedgepb__ActivityResponse *)before->message, client);
@@ -181,7 +151,6 @@ static void settle_rates(const struct top_answer *now, const struct top_answer *
             client->bytes_per_s = (double)(client->bytes - then->bytes) / seconds;
         }
     }
-    qsort(r->clients, r->n_clients, sizeof *r->clients, busier);
 }
 
 static void print_clients(const struct top *top, const struct top_answer *now, const struct top_answer *before,
@@ -189,7 +158,10 @@ static void print_clients(const struct top *top, const struct top_answer *now, c
 {
     const Kedgepb__ActivityResponse *r = (const Kedgepb__ActivityResponse *)now->message;
     (void)top;
-    settle_rates(now, before);
+    for (size_t i = 0; i < now->part_count; i++) {
+        settle_rates(&now->parts[i], top_part_of(before, now->parts[i].member_id));
+    }
+    qsort(r->clients, r->n_clients, sizeof *r->clients, busier);
     int width = 10;
     for (size_t i = 0; i < r->n_clients; i++) {
         width = widen(screen, width, r->clients[i]->member);
@@ -244,8 +216,8 @@ static void print_events(const struct top *top, const struct top_answer *now, co
 }
 
 const struct top_page top_members[TOP_MEMBERS] = {
-    {'1', NULL, false, begin, ask_members, print_members},
-    {'3', "clients", true, begin, ask_activity, print_clients},
-    {'4', "watchers", false, begin, ask_activity, print_watchers},
-    {'5', "events", false, begin, ask_activity, print_events},
+    {'1', NULL, false, ask_members, print_members},
+    {'3', "clients", true, ask_activity, print_clients},
+    {'4', "watchers", false, ask_activity, print_watchers},
+    {'5', "events", false, ask_activity, print_events},
 };

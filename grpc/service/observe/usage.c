@@ -49,6 +49,7 @@ static void add_traffic(const struct usage *u, Kedgepb__UsageGroup *message)
     message->written_bytes = counts.written_bytes;
     message->reads = counts.reads;
     message->read_bytes = counts.read_bytes;
+    message->resets = counts.resets;
 }
 
 static void add(struct usage *u, const struct kv_group *part)
@@ -68,8 +69,25 @@ static bool was_written(const struct usage *u, const struct kv_group *part)
     return kv_traffic(core_kv(u->services->core), part->name, part->direct, &counts) && counts.writes > 0;
 }
 
+/* The counts of a resource type include its subgroups. If it has any, the share of its direct keys is unknown. */
+static void drop_shared_counts(struct usage *u)
+{
+    for (size_t i = 0; i < u->count; i++) {
+        bool shorter;
+        const struct bytes name = bytes_of(u->groups[i]->name.data, u->groups[i]->name.len);
+        const struct bytes type = traffic_group(name, 0, 0, &shorter);
+        struct keymap_node *node = shorter || type.len == name.len ? NULL : keymap_find(&u->by_name, type);
+        if (node != NULL) {
+            Kedgepb__UsageGroup *direct = &container_of(node, struct usage_group, by_name)->message;
+            direct->counted = false;
+            direct->writes = direct->written_bytes = direct->reads = direct->read_bytes = 0;
+        }
+    }
+}
+
 static void end(struct usage *u, bool too_many)
 {
+    drop_shared_counts(u);
     usage_cancel(u);
     u->all.name = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)u->prefix.data, .len = u->prefix.len};
     add_traffic(u, &u->all);
