@@ -462,7 +462,7 @@ static const char *cause_backups(enum finding_kind kind)
     }
 }
 
-static const char *cause_others(enum finding_kind kind)
+static const char *cause_certificates(enum finding_kind kind)
 {
     switch (kind) {
     case FINDING_CERTIFICATE_EXPIRED:
@@ -484,6 +484,14 @@ static const char *cause_others(enum finding_kind kind)
     case FINDING_CERTIFICATE_RELOAD:
         m[A].vitals.certificate_error = m[C].vitals.certificate_error = "the key does not match";
         return "warning/ac of a and c cannot be loaded, so the previous ones are in use (a: the key does not match).";
+    default:
+        return NULL;
+    }
+}
+
+static const char *cause_others(enum finding_kind kind)
+{
+    switch (kind) {
     case FINDING_AUDIT_LOG_BLOCKED:
         m[C].vitals.audit_error = "no space left on device";
         return "critical/c Writes to c are rejected: c cannot write its audit log (no space left on device).";
@@ -530,7 +538,7 @@ static const char *cause_others(enum finding_kind kind)
 static void test_every_kind_is_produced_alone(void **state)
 {
     static const char *(*const causes[])(enum finding_kind) = {cause_histories, cause_connectivity, cause_storage,
-                                                               cause_backups, cause_others};
+                                                               cause_backups,   cause_certificates, cause_others};
     (void)state;
     for (enum finding_kind kind = 0; kind < FINDING_KIND_COUNT; kind++) {
         const char *want = NULL;
