@@ -108,7 +108,7 @@ struct kv_stats {
     } counts;
 };
 struct kv_stats kv_stats(const struct kv *kv);
-/* Iterates over the space that live keys use, by key group (kv/usage/traffic.h) in name order. Keys and generation may
+/* Iterates over the space that keys use, by key group (kv/usage/traffic.h) in name order. Keys and generation may
  * change between steps. A group with both its own keys and subgroups is returned in several parts. */
 struct kv_usage {
     struct buffer prefix, at, end;
@@ -117,9 +117,9 @@ struct kv_usage {
     bool over;
 };
 struct kv_group {
-    struct bytes name; /* valid until the next step */
-    uint64_t keys, bytes;
-    bool direct; /* these keys are directly in the group, not in its subgroups */
+    struct bytes name;                   /* valid until the next step */
+    uint64_t keys, bytes, history_bytes; /* of the live keys, and of all other changes */
+    bool direct;                         /* these keys are directly in the group, not in its subgroups */
 };
 /* Groups the keys under `prefix` by their next `parts` path segments; 0 = the default groups of traffic.h. */
 void kv_usage_begin(struct kv_usage *usage, struct bytes prefix, unsigned parts);

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #define AT_QUOTA_PERCENT 90 /* from here on, the next write may be refused */
-#define GROWTH_FULL_S (3 * DAY_S)
 
 #define SEE_NO_SPACE "kedgectl top shows what uses the space; see \"No space\" in docs/guides/troubleshooting.md"
 
@@ -270,7 +269,7 @@ static bool is_growing(const struct cluster_view *view, const struct member_view
 {
     const Kedgepb__Growth *growth = member->vitals->growth;
     (void)view;
-    return growth != NULL && growth->full_in_s > 0 && growth->full_in_s < (uint64_t)GROWTH_FULL_S;
+    return growth != NULL && growth->full_in_s > 0 && growth->full_in_s < GROWTH_FULL_S;
 }
 
 /* Peers hide the prefix from each other, so any member that names it will do. */
@@ -285,6 +284,44 @@ static const char *heaviest_prefix(const struct cluster_view *view)
     return view_prefix(view, &named, "One key prefix");
 }
 
+/* A sentence to append, or "". Like heaviest_prefix, it takes another member's word if it must. */
+static const char *largest_prefix(const struct cluster_view *view, const struct member_view *preferred)
+{
+    const Kedgepb__LargestGroup *group = NULL;
+    view_each(member, view)
+    {
+        const Kedgepb__Space *space = member->vitals->space;
+        if (space != NULL && space->largest != NULL && (group == NULL || member == preferred)) {
+            group = space->largest;
+        }
+    }
+    if (group == NULL) {
+        return "";
+    }
+    const char *place = group->name.len == 0 ? "without" : group->direct ? "directly under" : "under";
+    return view_printf(view, " Keys %s %s hold the most: %s live and %s of history.", place,
+                       view_prefix(view, &(Kedgepb__Flood){.group = group->name}, "a prefix"),
+                       human_bytes(view->arena, group->live_bytes), human_bytes(view->arena, group->history_bytes));
+}
+
+/* Deleting keys is the last resort. Freeing a quarter of a full database ends both the alarm and the warning. */
+static const char *space_advice(const Kedgepb__Vitals *vitals)
+{
+    const Kedgepb__Space *space = vitals->space;
+    if (space == NULL) {
+        return SEE_NO_SPACE;
+    }
+    /* The history's share of the space in use, which includes the overhead of each record. */
+    const double stored = (double)space->live_bytes + (double)space->history_bytes;
+    const double history = stored > 0 ? (double)vitals->in_use * (double)space->history_bytes / stored : 0;
+    const double unused = (double)vitals->size - (double)vitals->in_use;
+    if (history + unused < (double)vitals->size / 4) {
+        return "delete keys and then compact, or raise --quota-backend-bytes; " SEE_NO_SPACE;
+    }
+    return history >= unused ? "run kedgectl compact to discard old revisions; " SEE_NO_SPACE
+                             : "run kedgectl defrag on the member to release its free pages; " SEE_NO_SPACE;
+}
+
 static void report_flood(struct report *report, struct member_set members)
 {
     const struct cluster_view *view = report->view;
@@ -297,12 +334,12 @@ static void report_flood(struct report *report, struct member_set members)
                                                            human_bytes(view->arena, (uint64_t)flood->new_bytes_per_s))
                                              : view_printf(view, "%.0f writes", flood->writes_per_s);
     const uint64_t minutes = flood->full_in_s / 60 + 1;
-    report_finding(report, FINDING_QUOTA_FLOOD, members,
-                   view_printf(view, "%s receives %s per second: the quota will be reached in %" PRIu64 " minute%s.",
-                               prefix, rate, minutes, minutes == 1 ? "" : "s"),
-                   kind != FLOOD_HISTORY
-                       ? "kedgectl top shows details; kedgectl quota set blocks new keys under that prefix"
-                       : "kedgectl top shows which clients are writing; compact the history more often");
+    report_finding(
+        report, FINDING_QUOTA_FLOOD, members,
+        view_printf(view, "%s receives %s per second: the quota will be reached in %" PRIu64 " minute%s.%s", prefix,
+                    rate, minutes, minutes == 1 ? "" : "s", largest_prefix(view, members.members[0])),
+        kind != FLOOD_HISTORY ? "kedgectl top shows details; kedgectl quota set blocks new keys under that prefix"
+                              : "kedgectl top shows which clients are writing; compact the history more often");
 }
 
 /* All members store the same data, so only the most urgent of these findings is reported. */
@@ -316,17 +353,18 @@ static void check_quota(struct report *report)
     } else if (near.count > 0) {
         const struct member_view *member = near.members[0];
         report_finding(report, FINDING_QUOTA_NEAR, near,
-                       view_printf(view, "The database of %s is close to its quota: %.0f%% used.", member->name,
-                                   100 * (double)member->vitals->size / (double)member->vitals->quota),
-                       SEE_NO_SPACE);
+                       view_printf(view, "The database of %s is close to its quota: %.0f%% used.%s", member->name,
+                                   100 * (double)member->vitals->size / (double)member->vitals->quota,
+                                   largest_prefix(view, member)),
+                       space_advice(member->vitals));
     } else if (growing.count > 0) {
         const Kedgepb__Growth *growth = growing.members[0]->vitals->growth;
-        report_finding(report, FINDING_QUOTA_GROWTH, growing,
-                       view_printf(view,
-                                   "The database of %s grows by %.1f MB per hour: the quota will be reached in %s.",
-                                   growing.members[0]->name, (double)growth->bytes_per_hour / 1e6,
-                                   view_duration(view, (int64_t)growth->full_in_s)),
-                       "kedgectl top shows what uses the space; check that the history is compacted");
+        report_finding(
+            report, FINDING_QUOTA_GROWTH, growing,
+            view_printf(view, "The database of %s grows by %.1f MB per hour: the quota will be reached in %s.%s",
+                        growing.members[0]->name, (double)growth->bytes_per_hour / 1e6,
+                        view_duration(view, (int64_t)growth->full_in_s), largest_prefix(view, growing.members[0])),
+            "kedgectl top shows what uses the space; check that the history is compacted");
     }
 }
 
@@ -386,9 +424,9 @@ void check_space(struct report *report)
                        "free up disk space; writes then resume automatically");
     } else if (at_quota.count > 0) {
         report_finding(report, FINDING_NOSPACE_ALARM, at_quota,
-                       view_printf(view, "Writes are rejected: the database of %s has reached its quota.",
-                                   at_quota.members[0]->name),
-                       SEE_NO_SPACE);
+                       view_printf(view, "Writes are rejected: the database of %s has reached its quota.%s",
+                                   at_quota.members[0]->name, largest_prefix(view, at_quota.members[0])),
+                       space_advice(at_quota.members[0]->vitals));
     } else {
         report_finding(report, FINDING_NOSPACE_ALARM, alarmed,
                        view_printf(view, "Writes are rejected: the NOSPACE alarm is active for %s.", names),

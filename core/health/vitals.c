@@ -385,6 +385,14 @@ Kedgepb__Flood *vitals_flood(const struct vitals *v, struct arena *arena)
     return flood;
 }
 
+void vitals_set_largest(struct vitals *v, const struct kv_group *group)
+{
+    keep_prefix(&v->largest.prefix, group->name);
+    v->largest.direct = group->direct;
+    v->largest.live_bytes = group->bytes;
+    v->largest.history_bytes = group->history_bytes;
+}
+
 static void report_events(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
 {
     out->n_events = v->event_count < VITALS_EVENTS ? v->event_count : VITALS_EVENTS;
@@ -477,6 +485,7 @@ Kedgepb__Vitals *vitals_report(const struct vitals *v, struct arena *arena)
     out->compact_revision = kv.compact_revision;
     out->flood = vitals_flood(v, arena);
     out->growth = report_growth(v, arena, kv.quota_bytes);
+    out->space = vitals_space(v, arena);
     out->wall_ms = core_wall_ms(v->core);
     out->last_backup = v->last_backup_s == NULL ? 0 : *v->last_backup_s;
     out->integrity = report_integrity(v, arena);
@@ -543,6 +552,11 @@ Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *report, struct aren
         copy->flood = arena_alloc(arena, sizeof *copy->flood);
         *copy->flood = *report->flood;
         copy->flood->group = copy->flood->heaviest_group = (ProtobufCBinaryData){0};
+    }
+    if (report->space != NULL) {
+        copy->space = arena_alloc(arena, sizeof *copy->space);
+        *copy->space = *report->space;
+        copy->space->largest = NULL;
     }
     if (report->backups != NULL) {
         Kedgepb__Backups *backups = copy->backups = arena_alloc(arena, sizeof *backups);

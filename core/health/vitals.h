@@ -69,6 +69,11 @@ struct vitals {
     } busiest, heaviest; /* the key prefixes with the most writes and the most bytes in the last ten seconds */
     double busiest_writes_per_s;
     struct {
+        struct vitals_prefix prefix;
+        bool direct;
+        uint64_t live_bytes, history_bytes; /* both 0 = unknown */
+    } largest;
+    struct {
         uint64_t leader, members, alarms, snapshots, copies;
         int64_t compact_revision;
         bool slow, full;
@@ -84,12 +89,16 @@ void vitals_peer_stopping(struct vitals *vitals, uint64_t id);
 /* The member `from` starts on restored data, at this address (core/takeover.h). If the cluster has another member there,
  * that member's link is `restored` until it connects. */
 void vitals_peer_restored(struct vitals *vitals, uint64_t from, uint64_t address, bool has_writes);
+/* Whether a quota finding is likely. The host should then look for the largest key group, which walks the index. */
+bool vitals_quota_at_risk(const struct vitals *vitals);
+void vitals_set_largest(struct vitals *vitals, const struct kv_group *group); /* copies it; zeroed = unknown */
 /* Records an event of the host. */
 void vitals_add_event(struct vitals *vitals, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Reports the health stats. Strings and lists are in the arena, or in the core and valid until its next turn. */
 Kedgepb__Vitals *vitals_report(const struct vitals *vitals, struct arena *arena);
-/* Only the field `flood` of those. */
+/* Only the field `space`, or `flood`, of those. */
+Kedgepb__Space *vitals_space(const struct vitals *vitals, struct arena *arena);
 Kedgepb__Flood *vitals_flood(const struct vitals *vitals, struct arena *arena);
 /* A shallow copy that names no key, no client and no backup destination. */
 Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *report, struct arena *arena);

@@ -244,7 +244,7 @@ static void used(struct usage *usage, bool too_many)
 {
     struct status_page *page = container_of(usage, struct status_page, usage);
     page->using = false;
-    usage_sort(usage, KEDGEPB__USAGE_REQUEST__ORDER__BYTES);
+    usage_sort(usage, KEDGEPB__USAGE_REQUEST__ORDER__STORED);
     page->overview->groups = usage->groups;
     page->overview->n_groups = too_many ? 0 : usage->count < MOST_ROWS ? usage->count : MOST_ROWS;
     for (size_t i = 0; i < page->overview->n_groups; i++) {
@@ -330,6 +330,7 @@ static void second(struct loop_timer *timer)
 {
     struct status_page *page = container_of(timer, struct status_page, second);
     vitals_second(&page->vitals);
+    largest_group_second(&page->largest, page->services);
     if (!page->gathering && !is_fresh(page)) {
         arena_free(&page->arena);
         page->overview = NULL;
@@ -352,6 +353,7 @@ void status_page_start(struct status_page *page)
 void status_page_stop(struct status_page *page)
 {
     loop_timer_stop(page->services->loop, &page->second);
+    largest_group_close(&page->largest);
     for (size_t i = 0; page->gathering && i < page->peer_count; i++) {
         if (page->peers[i].call.path != NULL) {
             page->env->peer_call_cancel(page->env, &page->peers[i].call);

@@ -11,6 +11,7 @@
 
 #include "base/net/http/http1.h"
 #include "core/health/vitals.h"
+#include "grpc/service/observe/largest_group.h"
 #include "grpc/service/observe/usage.h"
 
 struct status_peer;
@@ -21,6 +22,7 @@ struct status_page {
     struct services *services;
     struct server *server;
     struct vitals vitals;
+    struct largest_group largest;
 
     /* private */
     struct loop_timer second;

@@ -62,8 +62,8 @@ static void print(struct metrics_source *source, struct buffer *out)
     if (!m->gathering && (m->rows.len == 0 || now_ms >= m->gathered_ms + FRESH_MS)) {
         m->gathering = true;
         m->gathered_ms = now_ms;
-        m->usage =
-            (struct usage){.services = m->services, .arena = &m->arena, .prefix = bytes_str(""), .done = gathered};
+        m->usage = (struct usage){
+            .services = m->services, .arena = &m->arena, .prefix = bytes_str(""), .live_only = true, .done = gathered};
         usage_begin(&m->usage);
     }
 }

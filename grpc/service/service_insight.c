@@ -59,6 +59,7 @@ static void usage(void *service, struct call *call, const ProtobufCMessage *mess
     u->usage.arena = &call->arena;
     u->usage.prefix = bytes_of(u->request->prefix.data, u->request->prefix.len);
     u->usage.depth = u->request->depth;
+    u->usage.live_only = u->request->order == KEDGEPB__USAGE_REQUEST__ORDER__BYTES;
     u->usage.done = answer;
     call->state = u;
     call->handler = &handler;

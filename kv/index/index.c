@@ -82,6 +82,7 @@ void index_past_add(struct index *index, struct index_key *key)
 static void history_begin(struct index *index, struct index_key *key)
 {
     struct index_history *history = slabs_alloc(&index->tree.slabs, history_size(1));
+    history->bytes = 0;
     history->count = 0;
     history->capacity = 1;
     key->history = history;
@@ -128,6 +129,7 @@ static void history_push(struct index *index, struct index_key *key, const struc
         history->chunks[history->count - 1] = chunk;
     }
     chunk->changes[chunk->count++] = *change;
+    history->bytes += index_change_bytes(change);
 }
 
 void index_key_change(struct index *index, struct index_key *key, const struct index_change *change)
@@ -208,9 +210,8 @@ struct index_key *index_put(struct index *index, struct index_key *key, struct b
     struct index_sum before = index_key_sum(key);
     index_key_change(index, key, change);
     struct index_sum after = index_key_sum(key);
-    if (before.bytes != after.bytes) {
-        tree_adjust(&index->tree, key, (int64_t)(after.keys - before.keys), (int64_t)(after.bytes - before.bytes));
-    }
+    tree_adjust(&index->tree, key, (int64_t)(after.keys - before.keys), (int64_t)(after.bytes - before.bytes),
+                (int64_t)index_change_bytes(change));
     if (before.keys != after.keys) {
         ring_add(index, change->main, key, after.keys == 1);
     }
@@ -222,6 +223,11 @@ struct index_key *index_put(struct index *index, struct index_key *key, struct b
 struct index_key *index_find(const struct index *index, struct bytes key)
 {
     return tree_find(&index->tree, key);
+}
+
+struct index_key *index_find_for_put(struct index *index, struct bytes key)
+{
+    return tree_find_path(&index->tree, key);
 }
 
 static const struct index_change *chunk_at(const struct chunk *chunk, int64_t main)
@@ -407,6 +413,14 @@ struct index_sum index_measure_first(const struct index *index, const struct ind
         end = live_first(index, start.keys + limit);
     }
     return sum_less(end, start);
+}
+
+uint64_t index_stored_bytes(const struct index *index, const struct index_range *range)
+{
+    const struct tree *tree = &index->tree;
+    uint64_t start = tree_stored_before(tree, range->key);
+    uint64_t end = index_end_is_open(range->end) ? tree_stored_all(tree) : tree_stored_before(tree, range->end);
+    return end > start ? end - start : 0;
 }
 
 /* The number of key creations and deletions after `main`. The ring must reach back that far. */

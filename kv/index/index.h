@@ -86,6 +86,8 @@ struct index *index_load_end(struct index_loader *loader); /* frees the loader *
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
 struct index_key *index_find(const struct index *index, struct bytes key);
+/* The same, but it remembers the path to the key, which saves the following index_put a search. */
+struct index_key *index_find_for_put(struct index *index, struct bytes key);
 /* The change of this key that a reader at `main` sees; NULL if it did not exist then or was deleted. */
 const struct index_change *index_at(const struct index *index, const struct index_key *key, int64_t main);
 /* The same for a reader inside the transaction `at.main`, which sees only its changes before `at.sub`. */
@@ -111,6 +113,8 @@ struct index_sum {
 struct index_sum index_measure(const struct index *index, const struct index_range *range);
 /* The same for only its first `limit` live keys. */
 struct index_sum index_measure_first(const struct index *index, const struct index_range *range, uint64_t limit);
+/* The index_change_bytes of all changes in a range, which must have an end: live keys, old revisions and tombstones. */
+uint64_t index_stored_bytes(const struct index *index, const struct index_range *range);
 
 /* Counts the keys that a range had at `main`: the current count, minus the keys created since, plus those deleted
  * since. A ring holds the recent creations and deletions. Zero *count before the first slice. Each ring entry costs one

@@ -29,6 +29,7 @@ static struct index_sum check_node(const struct tree_node *node, struct bytes lo
             struct index_sum real = check_node(tree_as_inner(node)->children[i], i == 0 ? low : tree_node_key(node, i),
                                                last ? high : &next);
             CHECK(real.keys == part.keys && real.bytes == part.bytes);
+            CHECK(tree_as_inner(node)->stored[i] == tree_node_stored(tree_as_inner(node)->children[i]));
         }
         tree_sum_add(&sum, part);
     }
@@ -41,7 +42,7 @@ static uint64_t check_history(const struct index_key *key)
 {
     const struct index_history *history = key->history;
     CHECK(history != NULL || index_change_live(&key->newest), "no compaction would find a deleted key");
-    uint64_t changes = 1;
+    uint64_t changes = 1, bytes = 0;
     int64_t before = 0;
     for (uint32_t i = 0; history != NULL && i < history->count; i++) {
         const struct chunk *chunk = history->chunks[i];
@@ -49,10 +50,12 @@ static uint64_t check_history(const struct index_key *key)
         for (uint32_t j = 0; j < chunk->count; j++) {
             CHECK(before <= chunk->changes[j].main, "a key's changes are out of order");
             before = chunk->changes[j].main;
+            bytes += index_change_bytes(&chunk->changes[j]);
         }
         changes += chunk->count;
     }
     CHECK(before <= key->newest.main, "a key's newest change is an old one");
+    CHECK(history == NULL || history->bytes == bytes, "the size of a key's history is wrong");
     return changes;
 }
 

@@ -23,6 +23,7 @@ static bool history_drop(struct compaction_pass *pass, const struct index_key *k
         struct chunk *chunk = history->chunks[0];
         uint32_t n = 0;
         while (n < chunk->count && pass->budget > 0 && &chunk->changes[n] != keep_from) {
+            history->bytes -= index_change_bytes(&chunk->changes[n]);
             pass->drop(pass->arg, key, &chunk->changes[n++]);
             pass->budget--;
             pass->index->revisions--;
@@ -62,7 +63,12 @@ static bool compact_key(struct compaction_pass *pass, struct index_key *key)
     bool dead = last != NULL && !index_change_live(last) && last->main < pass->main;
     if (last != NULL) {
         const struct index_change *keep_from = dead && last != &key->newest ? history_after(key, last) : last;
-        if (!history_drop(pass, key, keep_from)) {
+        uint64_t before = key->history->bytes;
+        bool done = history_drop(pass, key, keep_from);
+        if (key->history->bytes != before) {
+            tree_adjust(&index->tree, key, 0, 0, -(int64_t)(before - key->history->bytes));
+        }
+        if (!done) {
             return false;
         }
     }

@@ -14,9 +14,15 @@ struct chunk {
 /* A key's older changes, oldest chunk first. No chunk is empty. A key with only a tombstone has no chunks. */
 struct index_history {
     struct index_key *next; /* every key with a history is in the list index->past or index->due */
+    uint64_t bytes;         /* index_change_bytes of all changes in the chunks */
     uint32_t count, capacity;
     struct chunk *chunks[];
 };
+
+static inline uint64_t index_key_stored(const struct index_key *key)
+{
+    return index_change_bytes(&key->newest) + (key->history == NULL ? 0 : key->history->bytes);
+}
 
 struct transition {
     int64_t main;

@@ -1,4 +1,6 @@
 /* Search, insertion and counting in the index's B+tree. */
+#include "base/check.h"
+#include "kv/index/index_impl.h"
 #include "kv/index/index_tree_impl.h"
 
 #include <stdlib.h>
@@ -132,9 +134,8 @@ struct tree_place tree_end(const struct tree *tree)
     return (struct tree_place){.leaf = tree_as_leaf(node), .slot = node == NULL ? 0 : node->count};
 }
 
-struct index_key *tree_find(const struct tree *tree, struct bytes key)
+static inline struct index_key *leaf_find(const struct tree_leaf *leaf, struct bytes key)
 {
-    struct tree_leaf *leaf = leaf_for(tree, key);
     if (leaf == NULL) {
         return NULL;
     }
@@ -143,6 +144,39 @@ struct index_key *tree_find(const struct tree *tree, struct bytes key)
         return leaf->keys[slot];
     }
     return NULL;
+}
+
+struct index_key *tree_find(const struct tree *tree, struct bytes key)
+{
+    return leaf_find(leaf_for(tree, key), key);
+}
+
+/* Like leaf_for, but it fills tree->path, except for its key. */
+static inline struct tree_leaf *trace_path(struct tree *tree, struct bytes key, bool prefetch)
+{
+    struct tree_path *path = &tree->path;
+    struct tree_node *node = tree->root;
+    unsigned depth = 0;
+    for (; node != NULL && node->inner; depth++) {
+        CHECK(depth < TREE_DEPTH_MAX);
+        path->nodes[depth] = tree_as_inner(node);
+        path->at[depth] = tree_child(node, key);
+        node = tree_as_inner(node)->children[path->at[depth]];
+        if (prefetch) {
+            node_prefetch(node);
+        }
+    }
+    path->depth = depth;
+    path->shape = tree->shape;
+    path->leaf = tree_as_leaf(node);
+    return path->leaf;
+}
+
+struct index_key *tree_find_path(struct tree *tree, struct bytes key)
+{
+    struct index_key *found = leaf_find(trace_path(tree, key, true), key);
+    tree->path.key = found;
+    return found;
 }
 
 void tree_sum_add(struct index_sum *sum, struct index_sum more)
@@ -204,6 +238,37 @@ struct index_sum tree_sum_first(const struct tree *tree, uint64_t keys)
     return sum;
 }
 
+static uint64_t stored_in_first(const struct tree_node *node, unsigned count)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < count; i++) {
+        bytes += node->inner ? tree_as_inner(node)->stored[i] : index_key_stored(tree_as_leaf(node)->keys[i]);
+    }
+    return bytes;
+}
+
+uint64_t tree_node_stored(const struct tree_node *node)
+{
+    return stored_in_first(node, node->count);
+}
+
+uint64_t tree_stored_all(const struct tree *tree)
+{
+    return tree->root == NULL ? 0 : tree_node_stored(tree->root);
+}
+
+uint64_t tree_stored_before(const struct tree *tree, struct bytes key)
+{
+    uint64_t bytes = 0;
+    const struct tree_node *node = tree->root;
+    while (node != NULL && node->inner) {
+        unsigned at = tree_child(node, key);
+        bytes += stored_in_first(node, at);
+        node = tree_as_inner(node)->children[at];
+    }
+    return node == NULL ? 0 : bytes + stored_in_first(node, tree_rank(node, key, false));
+}
+
 void tree_each(struct tree *tree, void (*visit)(struct tree *tree, struct index_key *key))
 {
     for (struct tree_leaf *leaf = tree->first; leaf != NULL; leaf = leaf->next) {
@@ -247,15 +312,16 @@ struct tree_separator *tree_separator_between(struct bytes low, struct bytes hig
     return s;
 }
 
-void tree_adjust(struct tree *tree, const struct index_key *key, int64_t keys, int64_t bytes)
+void tree_adjust(struct tree *tree, const struct index_key *key, int64_t keys, int64_t bytes, int64_t stored)
 {
-    struct tree_node *node = tree->root;
-    while (node->inner) {
-        unsigned at = tree_child(node, index_key_bytes(key));
-        struct index_sum *sum = &tree_as_inner(node)->sums[at];
-        sum->keys += (uint64_t)keys;
-        sum->bytes += (uint64_t)bytes;
-        node = tree_as_inner(node)->children[at];
+    struct tree_path *path = &tree->path;
+    if (path->key != key || path->shape != tree->shape) {
+        trace_path(tree, index_key_bytes(key), false);
+        path->key = key;
+    }
+    for (unsigned i = 0; i < path->depth; i++) {
+        tree_sum_add(&path->nodes[i]->sums[path->at[i]], (struct index_sum){(uint64_t)keys, (uint64_t)bytes});
+        path->nodes[i]->stored[path->at[i]] += (uint64_t)stored;
     }
 }
 
@@ -265,6 +331,7 @@ static void inner_insert(struct tree_inner *inner, unsigned at, struct tree_node
     unsigned tail = inner->node.count - at;
     memmove(&inner->children[at + 1], &inner->children[at], tail * sizeof inner->children[0]);
     memmove(&inner->sums[at + 1], &inner->sums[at], tail * sizeof inner->sums[0]);
+    memmove(&inner->stored[at + 1], &inner->stored[at], tail * sizeof inner->stored[0]);
     memmove(&inner->separators[at + 1], &inner->separators[at], tail * sizeof inner->separators[0]);
     memmove(&inner->node.heads[at + 1], &inner->node.heads[at], tail * sizeof inner->node.heads[0]);
     inner->children[at] = child;
@@ -301,6 +368,7 @@ static struct tree_inner *inner_split(struct tree_inner *inner, unsigned at, str
     right->node.count = (uint16_t)count;
     memcpy(right->children, &inner->children[at], count * sizeof inner->children[0]);
     memcpy(right->sums, &inner->sums[at], count * sizeof inner->sums[0]);
+    memcpy(right->stored, &inner->stored[at], count * sizeof inner->stored[0]);
     memcpy(right->separators, &inner->separators[at], count * sizeof inner->separators[0]);
     *separator = right->separators[0];
     right->separators[0] = NULL;
@@ -327,6 +395,8 @@ static void child_split(struct tree *tree, struct tree_inner *parent, unsigned a
     inner_insert(parent, at + 1, right, separator);
     parent->sums[at] = tree_node_sum(child);
     parent->sums[at + 1] = tree_node_sum(right);
+    parent->stored[at + 1] = tree_node_stored(right);
+    parent->stored[at] -= parent->stored[at + 1];
 }
 
 static void leaf_insert(struct tree_leaf *leaf, struct index_key *key)
@@ -345,6 +415,7 @@ static void root_grow(struct tree *tree)
     struct tree_inner *root = tree_inner_new();
     inner_insert(root, 0, tree->root, NULL);
     root->sums[0] = tree_node_sum(tree->root);
+    root->stored[0] = tree_node_stored(tree->root);
     tree->root = &root->node;
 }
 
@@ -352,6 +423,7 @@ void tree_insert(struct tree *tree, struct index_key *key)
 {
     struct bytes bytes = index_key_bytes(key);
     struct index_sum sum = index_key_sum(key);
+    uint64_t stored = index_key_stored(key);
     tree->shape++;
     tree->keys++;
     if (tree->root == NULL) {
@@ -372,6 +444,7 @@ void tree_insert(struct tree *tree, struct index_key *key)
             at = tree_child(node, bytes);
         }
         tree_sum_add(&inner->sums[at], sum);
+        inner->stored[at] += stored;
         node = inner->children[at];
     }
     leaf_insert(tree_as_leaf(node), key);

@@ -9,6 +9,7 @@ struct tree_built {
     struct tree_node *node;
     struct tree_separator *separator; /* lower bound; NULL for the first */
     struct index_sum sum;             /* of the node, computed while its keys are in the CPU cache */
+    uint64_t stored;
 };
 
 static void leaf_end(struct tree_building *b)
@@ -23,7 +24,8 @@ static void leaf_end(struct tree_building *b)
         before == NULL
             ? NULL
             : tree_separator_between(index_key_bytes(before->keys[BUILD_FILL - 1]), index_key_bytes(leaf->keys[0]));
-    b->built[b->count++] = (struct tree_built){&leaf->node, separator, tree_node_sum(&leaf->node)};
+    b->built[b->count++] =
+        (struct tree_built){&leaf->node, separator, tree_node_sum(&leaf->node), tree_node_stored(&leaf->node)};
 }
 
 void tree_build_add(struct tree_building *b, struct index_key *key)
@@ -53,12 +55,13 @@ static size_t build_level(struct tree_built *level, size_t count)
         for (size_t j = 0; j < take; j++) {
             inner->children[j] = level[i + j].node;
             inner->sums[j] = level[i + j].sum;
+            inner->stored[j] = level[i + j].stored;
             tree_sum_add(&sum, level[i + j].sum);
             inner->separators[j] = j == 0 ? NULL : level[i + j].separator;
         }
         inner->node.count = (uint16_t)take;
         tree_rehead(&inner->node);
-        level[n++] = (struct tree_built){&inner->node, separator, sum};
+        level[n++] = (struct tree_built){&inner->node, separator, sum, tree_node_stored(&inner->node)};
         i += take;
     }
     return n;

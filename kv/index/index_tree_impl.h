@@ -15,6 +15,7 @@ struct tree_inner {
     struct tree_node node;
     struct tree_node *children[TREE_FANOUT];
     struct index_sum sums[TREE_FANOUT];
+    uint64_t stored[TREE_FANOUT];
     struct tree_separator *separators[TREE_FANOUT];
 };
 
@@ -46,6 +47,7 @@ unsigned tree_rank(const struct tree_node *node, struct bytes key, bool equal);
 /* Which child of an inner node has the key. */
 unsigned tree_child(const struct tree_node *node, struct bytes key);
 struct index_sum tree_node_sum(const struct tree_node *node);
+uint64_t tree_node_stored(const struct tree_node *node);
 void tree_sum_add(struct index_sum *sum, struct index_sum more);
 struct tree_leaf *tree_leaf_new(struct tree *tree);
 struct tree_inner *tree_inner_new(void);

@@ -1,12 +1,12 @@
 /* Removes keys from the index's B+tree, merging small neighbors and freeing empty nodes. */
 #include "base/check.h"
+#include "kv/index/index_impl.h"
 #include "kv/index/index_tree_impl.h"
 
 #include <stdlib.h>
 
 #define MERGE_BELOW (TREE_FANOUT / 4)
 #define MERGE_TO (TREE_FANOUT * 3 / 4)
-#define DEPTH_MAX 16
 
 static void inner_erase(struct tree_inner *inner, unsigned at)
 {
@@ -14,6 +14,7 @@ static void inner_erase(struct tree_inner *inner, unsigned at)
     free(at == 0 ? NULL : inner->separators[at]);
     memmove(&inner->children[at], &inner->children[at + 1], tail * sizeof inner->children[0]);
     memmove(&inner->sums[at], &inner->sums[at + 1], tail * sizeof inner->sums[0]);
+    memmove(&inner->stored[at], &inner->stored[at + 1], tail * sizeof inner->stored[0]);
     memmove(&inner->separators[at], &inner->separators[at + 1], tail * sizeof inner->separators[0]);
     memmove(&inner->node.heads[at], &inner->node.heads[at + 1], tail * sizeof inner->node.heads[0]);
     inner->node.count--;
@@ -48,6 +49,7 @@ static void inner_merge(struct tree_inner *left, struct tree_inner *right, const
     unsigned at = left->node.count, count = right->node.count;
     memcpy(&left->children[at], right->children, count * sizeof left->children[0]);
     memcpy(&left->sums[at], right->sums, count * sizeof left->sums[0]);
+    memcpy(&left->stored[at], right->stored, count * sizeof left->stored[0]);
     memcpy(&left->separators[at], right->separators, count * sizeof left->separators[0]);
     struct tree_separator *copy = mem_alloc(sizeof *copy + between->len);
     memcpy(copy, between, sizeof *copy + between->len);
@@ -72,6 +74,7 @@ static bool children_merge(struct tree *tree, struct tree_inner *parent, unsigne
         leaf_merge(tree, tree_as_leaf(left), tree_as_leaf(right));
     }
     tree_sum_add(&parent->sums[at], parent->sums[at + 1]);
+    parent->stored[at] += parent->stored[at + 1];
     inner_erase(parent, at + 1);
     tree_rehead(left);
     return true;
@@ -104,20 +107,10 @@ static void node_free(struct tree *tree, struct tree_node *node)
 
 void tree_remove(struct tree *tree, const struct index_key *key)
 {
-    struct bytes bytes = index_key_bytes(key);
-    struct tree_inner *way[DEPTH_MAX];
-    unsigned at[DEPTH_MAX];
-    unsigned depth = 0;
-    struct tree_node *node = tree->root;
-    while (node->inner) {
-        CHECK(depth < DEPTH_MAX);
-        way[depth] = tree_as_inner(node);
-        at[depth] = tree_child(node, bytes);
-        node = way[depth]->children[at[depth]];
-        depth++;
-    }
-    struct tree_leaf *leaf = tree_as_leaf(node);
-    unsigned slot = tree_rank(node, bytes, false);
+    tree_adjust(tree, key, 0, 0, -(int64_t)index_key_stored(key));
+    struct tree_leaf *leaf = tree->path.leaf;
+    struct tree_node *node = &leaf->node;
+    unsigned slot = tree_rank(node, index_key_bytes(key), false);
     CHECK(slot < node->count && leaf->keys[slot] == key, "key is not where it belongs");
     unsigned tail = node->count - slot - 1U;
     memmove(&leaf->keys[slot], &leaf->keys[slot + 1], tail * sizeof leaf->keys[0]);
@@ -125,9 +118,8 @@ void tree_remove(struct tree *tree, const struct index_key *key)
     node->count--;
     tree->keys--;
     tree->shape++;
-    while (depth > 0) {
-        depth--;
-        child_shrunk(tree, way[depth], at[depth]);
+    for (unsigned i = tree->path.depth; i-- > 0;) {
+        child_shrunk(tree, tree->path.nodes[i], tree->path.at[i]);
     }
     while (tree->root->inner && tree->root->count == 1) {
         struct tree_node *only = tree_as_inner(tree->root)->children[0];

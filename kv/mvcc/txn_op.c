@@ -48,7 +48,7 @@ int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, struct kv_de
     int error = 0;
     kv->counts.puts++;
     kv->counts.put_bytes += request->key.len + request->value.len;
-    struct index_key *key = index_find(kv->index, op_bytes(request->key));
+    struct index_key *key = index_find_for_put(kv->index, op_bytes(request->key));
     bool live = key != NULL && index_change_live(&key->newest);
     bool prev = live && request->prev_kv && deferred != NULL;
     if (prev && !deferred_fits(deferred, key->newest.len)) {

@@ -87,7 +87,7 @@ static void apply_tombstones(struct index_cache *cache, int64_t finished, const 
     struct bytes tombstones = buffer_bytes(&cache->tombstones), name;
     struct index_change tombstone;
     while (index_tombstone_next(&tombstones, &name, &tombstone)) {
-        struct index_key *key = index_find(cache->index, name);
+        struct index_key *key = index_find_for_put(cache->index, name);
         if (key != NULL && was_compacted(&tombstone, finished, drops) && later(&tombstone, &key->newest)) {
             add(cache, key, name, &tombstone);
         }
@@ -103,7 +103,7 @@ static bool add_row(void *arg, struct bytes row_key, struct bytes value)
         b->wrong = true;
         return false;
     }
-    struct index_key *key = index_find(b->cache->index, fields.key);
+    struct index_key *key = index_find_for_put(b->cache->index, fields.key);
     if (key == NULL || later(&change, &key->newest)) {
         key = add(b->cache, key, fields.key, &change);
         if (fields.lease != 0 && index_change_live(&change)) {

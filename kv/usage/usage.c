@@ -1,5 +1,5 @@
-/* Space usage: live keys and bytes per key group (defined in kv/usage/traffic.h). The index knows the sum of any
- * range, so a group costs two searches regardless of its size. */
+/* Space usage: live keys, their bytes and the history per key group (defined in kv/usage/traffic.h). The index knows the sum of any
+ * range, so a group costs four searches regardless of its size. */
 #include "kv/kv_impl.h"
 #include "kv/usage/traffic.h"
 #include "kv/usage/volume.h"
@@ -72,6 +72,7 @@ bool kv_usage_next(struct kv *kv, struct kv_usage *usage, struct kv_group *out)
     struct index_sum sum = index_measure(kv->index, &range);
     *out =
         (struct kv_group){.name = buffer_bytes(&usage->group), .keys = sum.keys, .bytes = sum.bytes, .direct = direct};
+    out->history_bytes = index_stored_bytes(kv->index, &range) - sum.bytes;
     usage->over = usage->behind.len == 1 && usage->behind.data[0] == 0;
     usage->at.len = 0;
     buffer_append(&usage->at, usage->behind.data, usage->behind.len);
@@ -92,6 +93,12 @@ uint64_t kv_live_bytes(struct kv *kv)
 {
     const struct index_range all = {bytes_of("", 1), bytes_of("", 1)};
     return index_measure(kv->index, &all).bytes;
+}
+
+uint64_t kv_history_bytes(struct kv *kv)
+{
+    const struct index_range all = {bytes_of("", 1), bytes_of("", 1)};
+    return index_stored_bytes(kv->index, &all) - kv_live_bytes(kv);
 }
 
 bool kv_traffic(const struct kv *kv, struct bytes prefix, bool direct, struct traffic_counts *out)

@@ -1,4 +1,4 @@
-/* How much data the live keys hold, and which key group adds the most.
+/* How much data the keys hold, and which key group adds the most.
  *
  * Thread: the core's. */
 #ifndef KV_USAGE_VOLUME_H
@@ -10,7 +10,8 @@ struct kv;
 
 /* The size of all keys that exist now, without their history. It costs two searches of the index. */
 uint64_t kv_live_bytes(struct kv *kv);
-struct bytes kv_heaviest(struct kv *kv); /* see traffic_heaviest */
+uint64_t kv_history_bytes(struct kv *kv); /* the size of all old revisions and tombstones */
+struct bytes kv_heaviest(struct kv *kv);  /* see traffic_heaviest */
 /* Resets the write counts of all key groups. */
 void kv_forget_writes(struct kv *kv);
 

@@ -49,7 +49,7 @@ struct top_page {
     top_print *print;
 };
 
-/* The keys view has four entries, one for each Kedgepb__UsageRequest__Order. */
+/* The keys view has four entries, one for each sort order. */
 extern const struct top_page top_groups[], top_members[];
 enum { TOP_GROUPS = 4, TOP_MEMBERS = 4 };
 

@@ -24,8 +24,8 @@ struct view {
 
 static double value_of(const struct row *row, unsigned order)
 {
-    const double values[TOP_GROUPS] = {(double)row->group->bytes, (double)row->group->keys, row->writes.per_s,
-                                       row->reads.per_s};
+    const double values[TOP_GROUPS] = {(double)(row->group->bytes + row->group->history_bytes),
+                                       (double)row->group->keys, row->writes.per_s, row->reads.per_s};
     return values[order];
 }
 
@@ -60,7 +60,7 @@ static void print_name(struct buffer *out, struct arena *arena, const Kedgepb__U
 }
 
 /* The width of the columns before the name. A narrow terminal omits the byte rates of writes and reads. */
-#define NARROW 41
+#define NARROW 42
 #define WIDE 62
 #define LEAST_NAME 48
 
@@ -74,12 +74,17 @@ static const char *rate_text(struct arena *arena, const struct top_rate *rate)
     return qualified(arena, rate, human_number(arena, rate->per_s));
 }
 
-static void print_rate(struct buffer *out, struct arena *arena, const struct top_rate *rate, bool wide)
+static void print_rate(struct buffer *out, struct arena *arena, const struct top_rate *rate, int width, bool wide)
 {
-    buffer_printf(out, " %9s", rate_text(arena, rate));
+    buffer_printf(out, " %*s", width, rate_text(arena, rate));
     if (wide) {
         buffer_printf(out, " %9s", qualified(arena, rate, human_bytes(arena, (uint64_t)rate->bytes_per_s)));
     }
+}
+
+static const char *history_text(struct arena *arena, const Kedgepb__UsageGroup *group, const char *if_unknown)
+{
+    return group->history_known ? human_bytes(arena, group->history_bytes) : if_unknown;
 }
 
 static void print_view(const struct top_screen *screen, const struct view *view)
@@ -88,13 +93,14 @@ static void print_view(const struct top_screen *screen, const struct view *view)
     struct arena *arena = screen->arena;
     bool wide = screen->columns >= WIDE + LEAST_NAME;
     size_t before = wide ? WIDE : NARROW, max_width = screen->columns > before + 10 ? screen->columns - before : 10;
-    top_headings(screen, arena_printf(arena, "%9s %9s %9s%s %9s%s  KEYS THAT BEGIN WITH", "KEYS", "SIZE", "WRITES/S",
-                                      wide ? " WRITTEN/S" : "", "READS/S", wide ? "    READ/S" : ""));
+    top_headings(screen, arena_printf(arena, "%8s %6s %7s %8s%s %7s%s  KEYS THAT BEGIN WITH", "KEYS", "SIZE", "HISTORY",
+                                      "WRITES/S", wide ? " WRITTEN/S" : "", "READS/S", wide ? "    READ/S" : ""));
     for (size_t i = 0; i < view->count && i < screen->lines; i++) {
         const struct row *row = &view->rows[i];
-        buffer_printf(out, "%9" PRIu64 " %9s", row->group->keys, human_bytes(arena, row->group->bytes));
-        print_rate(out, arena, &row->writes, wide);
-        print_rate(out, arena, &row->reads, wide);
+        buffer_printf(out, "%8" PRIu64 " %6s %7s", row->group->keys, human_bytes(arena, row->group->bytes),
+                      history_text(arena, row->group, "-"));
+        print_rate(out, arena, &row->writes, 8, wide);
+        print_rate(out, arena, &row->reads, 7, wide);
         buffer_printf(out, "  ");
         print_name(out, arena, row->group, max_width);
     }
@@ -109,7 +115,8 @@ static const char *ask(struct top *top, struct top_answer *answer)
     request.prefix = call->arg_count == 1 ? session_arg(call, 0) : session_bytes("");
     request.depth = (uint32_t)cli_number(call, "depth");
     request.limit = ASKED;
-    request.order = (Kedgepb__UsageRequest__Order)(top->page - top_groups);
+    request.order = top->page == top_groups ? KEDGEPB__USAGE_REQUEST__ORDER__STORED
+                                            : (Kedgepb__UsageRequest__Order)(top->page - top_groups);
     const char *error =
         top_ask(top, "/kedgepb.Insight/Usage", &request.base, &kedgepb__usage_response__descriptor, answer);
     for (size_t i = 0; i < answer->part_count; i++) {
@@ -126,9 +133,10 @@ static void print(const struct top *top, const struct top_answer *now, const str
 {
     struct view view = view_of(screen->arena, now, before, (unsigned)(top->page - top_groups));
     if (screen->lines != SIZE_MAX) {
-        buffer_printf(screen->out, "%" PRIu64 " keys, %s, %s writes/s, %s reads/s; by %s\n", view.all.group->keys,
-                      human_bytes(screen->arena, view.all.group->bytes), rate_text(screen->arena, &view.all.writes),
-                      rate_text(screen->arena, &view.all.reads), top->page->by);
+        buffer_printf(
+            screen->out, "%" PRIu64 " keys, %s, %s history, %s writes/s, %s reads/s; by %s\n", view.all.group->keys,
+            human_bytes(screen->arena, view.all.group->bytes), history_text(screen->arena, view.all.group, "unknown"),
+            rate_text(screen->arena, &view.all.writes), rate_text(screen->arena, &view.all.reads), top->page->by);
     }
     print_view(screen, &view);
     const uint64_t groups = ((const Kedgepb__UsageResponse *)now->message)->group_count;

@@ -59,14 +59,12 @@ static void add(struct usage *u, const struct kv_group *part)
     group->bytes += part->bytes;
     u->all.keys += part->keys;
     u->all.bytes += part->bytes;
+    if (!u->live_only) {
+        group->history_known = true;
+        group->history_bytes += part->history_bytes;
+        u->all.history_bytes += part->history_bytes;
+    }
     add_traffic(u, group);
-}
-
-/* Locks and leased keys come and go, so a group can be busy and have no live key at the moment. */
-static bool was_written(const struct usage *u, const struct kv_group *part)
-{
-    struct traffic_counts counts;
-    return kv_traffic(core_kv(u->services->core), part->name, part->direct, &counts) && counts.writes > 0;
 }
 
 /* The counts of a resource type include its subgroups. If it has any, the share of its direct keys is unknown. */
@@ -103,7 +101,7 @@ static void step(struct service_task *task)
             end(u, false);
             return;
         }
-        if (part.keys > 0 || was_written(u, &part)) {
+        if (part.keys > 0 || !u->live_only) {
             add(u, &part);
         }
     }
@@ -115,6 +113,7 @@ static void step(struct service_task *task)
 void usage_begin(struct usage *u)
 {
     kedgepb__usage_group__init(&u->all);
+    u->all.history_known = !u->live_only;
     keymap_init(&u->by_name, u->services->loop->now_ns); /* a hash seed that clients cannot predict */
     kv_usage_begin(&u->walk, u->prefix, u->depth);
     u->task.run = step;
@@ -132,7 +131,8 @@ void usage_cancel(struct usage *u)
 
 static uint64_t value_of(const Kedgepb__UsageGroup *group, Kedgepb__UsageRequest__Order order)
 {
-    const uint64_t values[] = {group->bytes, group->keys, group->writes, group->reads};
+    const uint64_t values[] = {group->bytes, group->keys, group->writes, group->reads,
+                               group->bytes + group->history_bytes};
     return values[order];
 }
 
@@ -158,8 +158,8 @@ static void drop_empty_groups(struct usage *u)
 
 void usage_sort(struct usage *u, Kedgepb__UsageRequest__Order order)
 {
-    order = order > KEDGEPB__USAGE_REQUEST__ORDER__READS ? KEDGEPB__USAGE_REQUEST__ORDER__BYTES : order;
-    if (order != KEDGEPB__USAGE_REQUEST__ORDER__WRITES) {
+    order = order > KEDGEPB__USAGE_REQUEST__ORDER__STORED ? KEDGEPB__USAGE_REQUEST__ORDER__BYTES : order;
+    if (order != KEDGEPB__USAGE_REQUEST__ORDER__WRITES && order != KEDGEPB__USAGE_REQUEST__ORDER__STORED) {
         drop_empty_groups(u);
     }
     if (u->count > 1) {

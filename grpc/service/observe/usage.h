@@ -13,6 +13,7 @@ struct usage {
     struct arena *arena; /* holds the groups and their names */
     struct bytes prefix; /* must stay valid until `done` */
     unsigned depth;      /* see kv_usage_begin */
+    bool live_only;      /* no history, so that deleted groups do not count against USAGE_GROUPS_MAX */
     /* Called when the walk ends. If too_many is true, the groups are incomplete. It may free the struct. */
     void (*done)(struct usage *usage, bool too_many);
 
@@ -29,9 +30,9 @@ struct usage {
 
 #define USAGE_GROUPS_MAX 100000
 
-void usage_begin(struct usage *usage);  /* set the first five fields and zero the rest first */
+void usage_begin(struct usage *usage);  /* set the first six fields and zero the rest first */
 void usage_cancel(struct usage *usage); /* no effect after done */
-/* Sorts in descending order. Groups whose keys were all deleted are dropped, unless the order is by writes. */
+/* Sorts in descending order. Groups whose keys were all deleted are dropped, unless the order is WRITES or STORED. */
 void usage_sort(struct usage *usage, Kedgepb__UsageRequest__Order order);
 
 #endif

@@ -56,22 +56,35 @@ static void print_quota(struct page *p, const Kedgepb__Vitals *vitals)
     html(p, "</p></div>");
 }
 
+static double stored_bytes(const Kedgepb__UsageGroup *group)
+{
+    return (double)group->bytes + (double)group->history_bytes;
+}
+
+static const char *traffic_text(struct page *p, const Kedgepb__UsageGroup *group, uint64_t count)
+{
+    return group->counted ? arena_printf(p->arena, "%s%s", text_count(p, count), group->resets != 0 ? "+" : "") : "–";
+}
+
 static void print_prefixes(struct page *p)
 {
-    static const char *const headings[] = {"Largest prefixes", "", ">Size", ">Keys", ">Writes", ">Reads", NULL};
+    static const char *const headings[] = {"Largest prefixes", "",       ">Live", ">History", ">Keys",
+                                           ">Writes",          ">Reads", NULL};
     const Kedgepb__Overview *o = p->overview;
     html_table(p, headings);
     for (size_t i = 0; i < o->n_groups; i++) {
         const Kedgepb__UsageGroup *group = o->groups[i];
         html(p, "<tr><td class=\"key\">%s</td><td class=\"share\">", text_key(p, group->name));
-        html_bar(p, o->groups[0]->bytes == 0 ? 0 : (double)group->bytes / (double)o->groups[0]->bytes);
+        html_bar(p, stored_bytes(o->groups[0]) > 0 ? stored_bytes(group) / stored_bytes(o->groups[0]) : 0);
         html(p,
              "</td><td class=\"number\">%s</td><td class=\"number\">%s</td><td class=\"number\">%s</td>"
-             "<td class=\"number\">%s</td></tr>",
-             human_bytes(p->arena, group->bytes), text_count(p, group->keys), text_count(p, group->writes),
-             text_count(p, group->reads));
+             "<td class=\"number\">%s</td><td class=\"number\">%s</td></tr>",
+             human_bytes(p->arena, group->bytes),
+             group->history_known ? human_bytes(p->arena, group->history_bytes) : "–", text_count(p, group->keys),
+             traffic_text(p, group, group->writes), traffic_text(p, group, group->reads));
     }
     html_table_end(p);
+    html(p, "<p class=\"muted\">Writes and reads are totals since the start of the member that serves this page.</p>");
 }
 
 void section_storage(struct page *p)

@@ -54,7 +54,7 @@ def test_a_store_that_fills_up(cluster):
     for i in range(28, 44):
         programs.kedgectl("put", f"k{i}", stdin="x" * 1000000, endpoints=leader.endpoint)
     says(cluster, "Writes are rejected:")
-    expect("with what to do", "Next: kedgectl top" in status(cluster).out)
+    expect("with what to do", "Next: delete keys" in status(cluster).out)
     programs.kedgectl("del", "k", "--prefix", endpoints=leader.endpoint)
     revision = programs.kedgectl("get", "x", "-w", "fields", endpoints=leader.endpoint).out.split('"Revision" : ')[1].split()[0]
     programs.kedgectl("compact", revision, "--physical", endpoints=leader.endpoint)

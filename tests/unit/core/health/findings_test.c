@@ -741,6 +741,35 @@ static void test_few_large_objects_are_a_flood_but_their_history_is_not(void **s
     }
 }
 
+static void test_quota_findings_name_the_prefix_and_the_remedy(void **state)
+{
+    (void)state;
+    static const struct {
+        uint64_t live_mb, history_mb, in_use_mb;
+        const char *advice;
+    } cases[] = {
+        {100, 1700, 1900, "run kedgectl compact"},
+        {1100, 400, 1600, "run kedgectl compact"},
+        {500, 100, 700, "run kedgectl defrag"},
+        {1600, 100, 1800, "delete keys"},
+        {0, 0, 1900, "kedgectl top"}, /* an older member */
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        Kedgepb__LargestGroup group = {.name = {4, (uint8_t *)"/a\r/"}, .live_bytes = 20, .history_bytes = 90000000};
+        Kedgepb__Space space = {.live_bytes = cases[i].live_mb * 1000000,
+                                .history_bytes = cases[i].history_mb * 1000000,
+                                .largest = &group};
+        m[A].vitals.size = 1900000000;
+        m[A].vitals.in_use = cases[i].in_use_mb * 1000000;
+        m[A].vitals.space = space.live_bytes > 0 ? &space : NULL;
+        m[B].vitals.space = &space;
+        assert_null(vitals_without_names(&m[B].vitals, &arena)->space->largest);
+        assert_memory_equal(diagnose(&arena, members, count).findings[0]->next, cases[i].advice,
+                            strlen(cases[i].advice));
+        expect("quota-near/warning/a", "Keys under /a\\r/ hold the most: 20 B live and 90 MB of history.");
+    }
+}
+
 static void test_sentences_name_the_right_thing(void **state)
 {
     (void)state;
@@ -1014,6 +1043,7 @@ int main(void)
         cmocka_unit_test_setup(test_planned_states_are_no_findings, set_up),
         cmocka_unit_test_setup(test_stray_handshakes_and_enough_space_are_healthy, set_up),
         cmocka_unit_test_setup(test_few_large_objects_are_a_flood_but_their_history_is_not, set_up),
+        cmocka_unit_test_setup(test_quota_findings_name_the_prefix_and_the_remedy, set_up),
         cmocka_unit_test_setup(test_sentences_name_the_right_thing, set_up),
         cmocka_unit_test_setup(test_a_joining_member_is_no_partition, set_up),
         cmocka_unit_test_setup(test_past_problems_are_no_findings, set_up),

@@ -1,4 +1,5 @@
 #include "base/random.h"
+#include "kv/index/index.h"
 #include "tests/support/kv_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
@@ -96,6 +97,132 @@ static void test_pieces_add_up(void **state)
     kv_fixture_close(&bed);
 }
 
+enum { MODEL_GROUPS = 7, MODEL_KEYS = 6000, MODEL_CHANGES = 30000 };
+
+/* A flat list of all changes. Revision r is at position r. */
+struct model {
+    struct {
+        unsigned key;
+        uint64_t bytes;
+        bool deleted;
+        int64_t replaced_at; /* 0 = it is the key's newest */
+    } changes[MODEL_CHANGES + 2];
+    struct {
+        int64_t newest, created, version;
+    } keys[MODEL_KEYS];
+    int64_t revision, compacted;
+};
+
+static void change_a_key(struct kv_fixture *bed, struct model *model, struct random *random)
+{
+    /* Three hot keys get histories of several chunks. The keys of odd groups lie directly in them. */
+    unsigned k = (unsigned)random_below(random, random_below(random, 4) == 0 ? 3 : MODEL_KEYS);
+    char key[32], value[300] = {0};
+    snprintf(key, sizeof key, "/%u/%s%u", k % MODEL_GROUPS, k % MODEL_GROUPS % 2 ? "" : "kind/", k);
+    int64_t revision = ++model->revision;
+    bool deleted = model->keys[k].version > 0 && random_below(random, 3) == 0;
+    Mvccpb__KeyValue record = MVCCPB__KEY_VALUE__INIT;
+    record.key = kv_fixture_bytes(key);
+    if (deleted) {
+        kv_fixture_delete(bed, key, kv_fixture_bytes(""));
+        model->keys[k].version = 0;
+    } else {
+        memset(value, 'v', random_below(random, sizeof value));
+        kv_fixture_put(bed, key, value, 0);
+        record.value = kv_fixture_bytes(value);
+        record.version = ++model->keys[k].version;
+        record.create_revision = model->keys[k].created = record.version == 1 ? revision : model->keys[k].created;
+        record.mod_revision = revision;
+    }
+    size_t len = protobuf_c_message_get_packed_size(&record.base);
+    model->changes[revision].key = k;
+    model->changes[revision].bytes = len + (len < 128 ? 2 : 3);
+    model->changes[revision].deleted = deleted;
+    model->changes[model->keys[k].newest].replaced_at = revision;
+    model->keys[k].newest = revision;
+    kv_fixture_forget(bed);
+}
+
+static void expect_model(struct kv *kv, const struct model *model)
+{
+    uint64_t expected[MODEL_GROUPS][2] = {0}, actual[MODEL_GROUPS][2] = {0};
+    for (int64_t r = 2; r <= model->revision; r++) {
+        int64_t obsolete_at = model->changes[r].deleted ? r + 1 : model->changes[r].replaced_at;
+        if (obsolete_at == 0 || obsolete_at > model->compacted) {
+            expected[model->changes[r].key % MODEL_GROUPS][obsolete_at != 0] += model->changes[r].bytes;
+        }
+    }
+    struct kv_usage usage;
+    struct kv_group group;
+    kv_usage_begin(&usage, bytes_str(""), 0);
+    while (kv_usage_next(kv, &usage, &group)) {
+        actual[group.name.data[1] - '0'][0] += group.bytes;
+        actual[group.name.data[1] - '0'][1] += group.history_bytes;
+    }
+    kv_usage_end(&usage);
+    for (size_t i = 0; i < MODEL_GROUPS; i++) {
+        assert_int_equal(actual[i][0], expected[i][0]);
+        assert_int_equal(actual[i][1], expected[i][1]);
+    }
+}
+
+static void test_sizes_match_a_model_across_compactions_and_restarts(void **state)
+{
+    (void)state;
+    static struct model model = {.revision = 1};
+    struct kv_fixture bed;
+    struct random random;
+    random_seed(&random, 8);
+    kv_fixture_open(&bed, &(struct kv_config){0});
+    for (int round = 1; round <= 15; round++) {
+        for (int i = 0; i < MODEL_CHANGES / 15; i++) {
+            change_a_key(&bed, &model, &random);
+        }
+        expect_model(bed.kv, &model);
+        if (round % 2 == 0) {
+            model.compacted = model.revision - (int64_t)random_below(&random, 3000);
+            assert_int_equal(kv_fixture_compact(&bed, model.compacted), 0);
+        }
+        kv_fixture_commit(&bed);
+        if (round % 5 == 0) {
+            kv_fixture_crash(&bed, 0);
+        }
+        kv_fixture_compact_run(&bed);
+        expect_model(bed.kv, &model);
+    }
+    kv_fixture_close(&bed);
+}
+
+static void subtract_dropped(void *arg, const struct index_key *key, const struct index_change *change)
+{
+    ((uint64_t *)arg)[key->data[0] - 'a'] -= index_change_bytes(change);
+}
+
+static void test_sizes_are_exact_after_each_slice_of_a_compaction(void **state)
+{
+    (void)state;
+    struct index *index = index_new();
+    struct random random;
+    uint64_t expected[2] = {0};
+    const struct index_range halves[] = {{bytes_str("a"), bytes_str("b")}, {bytes_str("b"), bytes_of("", 1)}};
+    random_seed(&random, 9);
+    bool done = false;
+    for (int64_t revision = 1; !done; revision++) {
+        char name[16];
+        unsigned k = (unsigned)random_below(&random, revision % 8 == 0 ? 2 : 10000);
+        snprintf(name, sizeof name, "%c%u", "ab"[k % 2], k);
+        bool live = random_below(&random, 10) == 0; /* most keys go, so that nodes merge */
+        const struct index_change change = {revision, live, live, 0, (uint32_t)random_below(&random, 1 << 30)};
+        index_put(index, index_find_for_put(index, bytes_str(name)), bytes_str(name), &change);
+        expected[k % 2] += index_change_bytes(&change);
+        done = revision > 20000 && index_compact(index, 19900, &(size_t){50}, subtract_dropped, expected);
+        assert_int_equal(index_stored_bytes(index, &halves[0]), expected[0]);
+        assert_int_equal(index_stored_bytes(index, &halves[1]), expected[1]);
+    }
+    index_check(index, true);
+    index_free(index);
+}
+
 static void test_traffic_is_counted_by_group(void **state)
 {
     (void)state;
@@ -179,6 +306,8 @@ int main(void)
         cmocka_unit_test(test_a_group_is_a_kind_of_objects),
         cmocka_unit_test(test_groups_have_their_live_keys),
         cmocka_unit_test(test_pieces_add_up),
+        cmocka_unit_test(test_sizes_match_a_model_across_compactions_and_restarts),
+        cmocka_unit_test(test_sizes_are_exact_after_each_slice_of_a_compaction),
         cmocka_unit_test(test_traffic_is_counted_by_group),
         cmocka_unit_test(test_busy_groups_stay),
         cmocka_unit_test(test_a_long_key_makes_no_long_group),
