@@ -53,14 +53,19 @@ static void advance(struct gateway_client *client, uint64_t now_ms)
     client->used_ms = now_ms;
 }
 
-void gateway_client_end(struct gateway_client *client, uint64_t sent_bytes, uint64_t now_ms)
+void gateway_client_sent(struct gateway_client *client, uint64_t bytes, uint64_t now_ms)
+{
+    advance(client, now_ms);
+    client->total.bytes += bytes;
+    client->current.bytes += bytes;
+}
+
+void gateway_client_end(struct gateway_client *client, uint64_t now_ms)
 {
     advance(client, now_ms);
     client->open_calls--;
     client->total.calls++;
-    client->total.bytes += sent_bytes;
     client->current.calls++;
-    client->current.bytes += sent_bytes;
 }
 
 void gateway_clients_each(const struct gateway_clients *clients, uint64_t now_ms,

@@ -33,7 +33,8 @@ struct gateway_clients {
  * that has been idle longest is forgotten. */
 struct gateway_client *gateway_client_begin(struct gateway_clients *clients, const char *peer, struct bytes common_name,
                                             uint64_t now_ms);
-void gateway_client_end(struct gateway_client *client, uint64_t sent_bytes, uint64_t now_ms);
+void gateway_client_sent(struct gateway_client *client, uint64_t bytes, uint64_t now_ms);
+void gateway_client_end(struct gateway_client *client, uint64_t now_ms);
 
 /* Visits the clients that have an open call or a recent one. */
 void gateway_clients_each(const struct gateway_clients *clients, uint64_t now_ms,

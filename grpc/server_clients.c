@@ -14,7 +14,7 @@ static struct http2_traffic traffic_so_far(const struct http2 *h)
 
 void server_sample_clients(struct server *server)
 {
-    server->look_before_ms = server->last_look_ms != 0 ? server->last_look_ms : loop_now_ms(server->loop);
+    server->look_before_ms = server->last_look_ms;
     server->last_look_ms = loop_now_ms(server->loop);
     list_each(node, &server->sessions)
     {

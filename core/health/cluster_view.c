@@ -117,7 +117,16 @@ const Kedgepb__Flood *view_busiest(const struct cluster_view *view)
             busiest = flood;
         }
     }
-    return busiest;
+    /* A follower that catches up applies writes faster than clients sent them. */
+    const struct member_view *leader = view_member(view, view->leader);
+    const Kedgepb__Flood *actual = leader == NULL ? NULL : leader->vitals->flood;
+    if (busiest == NULL || actual == NULL) {
+        return busiest;
+    }
+    Kedgepb__Flood *corrected = arena_alloc(view->arena, sizeof *corrected);
+    *corrected = actual->group.len > 0 ? *actual : *busiest;
+    corrected->writes_per_s = actual->writes_per_s;
+    return corrected;
 }
 
 /* --- the view ----------------------------------------------------------------------------------------------------- */

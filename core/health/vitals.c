@@ -31,6 +31,7 @@ static struct vitals_second take_sample(const struct vitals *v)
     const struct raft_status raft = core_raft_status(v->core);
     const struct backend_stats backend = backend_stats(kv_backend(core_kv(v->core)));
     return (struct vitals_second){
+        .at_ms = core_now_ms(v->core),
         .writes = stats.writes,
         .syncs = stats.syncs,
         .applied = stats.applied_total,
@@ -53,6 +54,20 @@ static const struct vitals_second *sample_before(const struct vitals *v, uint64_
 {
     uint64_t back = seconds < sample_count(v) ? seconds : sample_count(v) - 1;
     return v->count == 0 ? NULL : &v->seconds[(v->count - 1 - back) % VITALS_SECONDS];
+}
+
+/* Like sample_before, but never from before the member caught up, because the data that it gained then was not new. */
+static const struct vitals_second *caught_up_before(const struct vitals *v, uint64_t seconds)
+{
+    const uint64_t most = v->count > v->caught_up ? v->count - 1 - v->caught_up : 0;
+    return sample_before(v, seconds < most ? seconds : most);
+}
+
+/* The time since a sample, but at least `least`. */
+static double seconds_since(const struct vitals *v, const struct vitals_second *sample, double least)
+{
+    const double seconds = (double)(core_now_ms(v->core) - sample->at_ms) / 1000;
+    return seconds > least ? seconds : least;
 }
 
 /* The mean latency between two samples, in milliseconds. */
@@ -239,7 +254,7 @@ static void find_busiest(struct vitals *v)
     uint64_t writes;
     keep_prefix(&v->busiest, kv_busiest(core_kv(v->core), &writes));
     keep_prefix(&v->heaviest, kv_heaviest(core_kv(v->core)));
-    v->busiest_writes_per_s = (double)writes / RECENT_S;
+    v->busiest_writes_per_s = (double)writes / seconds_since(v, sample_before(v, RECENT_S), 1);
 }
 
 void vitals_second(struct vitals *v)
@@ -249,6 +264,9 @@ void vitals_second(struct vitals *v)
     if (v->count == 0) {
         v->started_ms = core_now_ms(v->core);
         vitals_add_event(v, "the member started");
+    }
+    if (!core_ready(v->core) || stats.snapshots_installed_total != v->reported.snapshots) {
+        v->caught_up = v->count + 1;
     }
     notice_leader(v, &raft);
     notice_members(v);
@@ -267,11 +285,6 @@ void vitals_second(struct vitals *v)
 
 /* --- reporting ---------------------------------------------------------------------------------------------------- */
 
-uint64_t vitals_started_ms(const struct vitals *v)
-{
-    return v->started_ms;
-}
-
 static Kedgepb__Pace *report_pace(const struct vitals *v, struct arena *arena, size_t field,
                                   const struct core_pace *last)
 {
@@ -281,9 +294,8 @@ static Kedgepb__Pace *report_pace(const struct vitals *v, struct arena *arena, s
         const struct core_pace *recent = (const void *)((const uint8_t *)sample_before(v, RECENT_S) + field);
         const struct core_pace *before = (const void *)((const uint8_t *)sample_before(v, BEFORE_S) + field);
         const struct core_pace *first = (const void *)((const uint8_t *)sample_before(v, VITALS_SECONDS) + field);
-        uint64_t seconds = sample_count(v) < RECENT_S ? sample_count(v) : RECENT_S;
         pace->ms = mean(recent, last);
-        pace->per_s = (double)(last->count - recent->count) / (double)seconds;
+        pace->per_s = (double)(last->count - recent->count) / seconds_since(v, sample_before(v, RECENT_S), 1);
         pace->normal_ms = mean(first, before);
     }
     return pace;
@@ -336,7 +348,7 @@ static void report_alarms(const struct vitals *v, struct arena *arena, Kedgepb__
 /* A database that only regains the size it had before a compaction is not growing. */
 static uint64_t earlier_peak_size(const struct vitals *v)
 {
-    uint64_t peak = sample_before(v, GROWTH_S)->size;
+    uint64_t peak = caught_up_before(v, GROWTH_S)->size;
     for (uint64_t back = GROWTH_S; back < sample_count(v); back++) {
         peak = sample_before(v, back)->size > peak ? sample_before(v, back)->size : peak;
     }
@@ -357,7 +369,7 @@ static double new_bytes_per_s(const struct vitals *v)
 {
     uint64_t least = UINT64_MAX;
     for (uint64_t back = 0; back < 3 * STEADY_S; back += STEADY_S) {
-        uint64_t to = sample_before(v, back)->live_bytes, from = sample_before(v, back + STEADY_S)->live_bytes;
+        uint64_t to = caught_up_before(v, back)->live_bytes, from = caught_up_before(v, back + STEADY_S)->live_bytes;
         uint64_t rise = to > from ? to - from : 0;
         least = rise < least ? rise : least;
     }
@@ -372,11 +384,12 @@ Kedgepb__Flood *vitals_flood(const struct vitals *v, struct arena *arena)
     flood->heaviest_group =
         (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)v->heaviest.name, .len = v->heaviest.len};
     flood->writes_per_s = v->busiest_writes_per_s;
-    uint64_t seconds = sample_count(v) < GROWTH_S ? sample_count(v) : GROWTH_S;
-    if (v->count > RECENT_S) {
+    if (v->count > v->caught_up + RECENT_S && core_stats(v->core).snapshots_installed_total == v->reported.snapshots) {
+        const uint64_t seconds = (uint64_t)seconds_since(v, caught_up_before(v, GROWTH_S), 1);
         const struct vitals_second *recent = sample_before(v, RECENT_S);
         uint64_t before = earlier_peak_size(v);
-        flood->new_keys_per_s = kv.keys > recent->keys ? (double)(kv.keys - recent->keys) / RECENT_S : 0;
+        flood->new_keys_per_s =
+            kv.keys > recent->keys ? (double)(kv.keys - recent->keys) / seconds_since(v, recent, 1) : 0;
         flood->new_bytes_per_s = new_bytes_per_s(v);
         if (seconds >= GROWTH_LEAST_S && kv.size_bytes > before && kv.quota_bytes > kv.size_bytes) {
             flood->full_in_s = 1 + (kv.quota_bytes - kv.size_bytes) * seconds / (kv.size_bytes - before);
@@ -405,25 +418,38 @@ static void report_events(const struct vitals *v, struct arena *arena, Kedgepb__
     }
 }
 
+static uint32_t per_second(uint64_t count, uint64_t ms)
+{
+    return (uint32_t)((count * 1000 + ms / 2) / ms);
+}
+
 static uint32_t microseconds(double ms)
 {
     return ms * 1000 < UINT32_MAX ? (uint32_t)(ms * 1000) : UINT32_MAX;
 }
 
+/* Samples that are further apart yield several equal seconds, so that a stall is no peak and shifts no chart. */
 static void report_seconds(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
 {
-    out->seconds = arena_alloc(arena, (sample_count(v) + 1) * sizeof *out->seconds);
-    for (uint64_t back = sample_count(v); back-- > 1;) {
+    Kedgepb__Second **seconds = arena_alloc(arena, VITALS_SECONDS * sizeof(Kedgepb__Second *));
+    size_t first = VITALS_SECONDS;
+    for (uint64_t back = 1; back < sample_count(v); back++) {
         const struct vitals_second *from = sample_before(v, back), *to = sample_before(v, back - 1);
-        Kedgepb__Second *second = out->seconds[out->n_seconds++] = vitals_new(arena, Second, second);
-        second->writes = (uint32_t)(to->writes.count - from->writes.count);
+        const uint64_t ms = to->at_ms - from->at_ms > 1000 ? to->at_ms - from->at_ms : 1000;
+        Kedgepb__Second *second = vitals_new(arena, Second, second);
+        second->writes = per_second(to->writes.count - from->writes.count, ms);
         second->write_ms = (uint32_t)mean(&from->writes, &to->writes);
         second->sync_ms = (uint32_t)mean(&from->syncs, &to->syncs);
         second->write_us = microseconds(mean(&from->writes, &to->writes));
         second->sync_us = microseconds(mean(&from->syncs, &to->syncs));
-        second->applied = (uint32_t)(to->applied - from->applied);
+        second->applied = per_second(to->applied - from->applied, ms);
         second->leader = to->leader;
+        for (uint64_t i = 0; i < (ms + 500) / 1000 && first > 0; i++) {
+            seconds[--first] = second;
+        }
     }
+    out->seconds = seconds + first;
+    out->n_seconds = VITALS_SECONDS - first;
 }
 
 static Kedgepb__HashDifference *hash_difference(const struct vitals *v, struct arena *arena)
@@ -470,7 +496,7 @@ Kedgepb__Vitals *vitals_report(const struct vitals *v, struct arena *arena)
     out->durable = raft.durable_index;
     out->writes = report_pace(v, arena, offsetof(struct vitals_second, writes), &last.writes);
     out->syncs = report_pace(v, arena, offsetof(struct vitals_second, syncs), &last.syncs);
-    out->applied_per_s = (double)(last.applied - recent->applied) / RECENT_S;
+    out->applied_per_s = (double)(last.applied - recent->applied) / seconds_since(v, recent, RECENT_S);
     out->starting = !core_ready(v->core);
     out->promoting = core_promotes_self(v->core);
     out->files_missing = core_files_missing(v->core);
@@ -480,7 +506,7 @@ Kedgepb__Vitals *vitals_report(const struct vitals *v, struct arena *arena)
     out->quota = kv.quota_bytes;
     const char *quota_error = core_quota_error(v->core, arena);
     out->quota_error = quota_error != NULL ? (char *)quota_error : out->quota_error;
-    out->keys = kv.keys;
+    out->keys = kv_live_keys(core_kv(v->core));
     out->revision = kv.revision;
     out->compact_revision = kv.compact_revision;
     out->flood = vitals_flood(v, arena);

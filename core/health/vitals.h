@@ -21,6 +21,7 @@ enum { VITALS_SECONDS = 600, VITALS_EVENTS = 50, VITALS_STOPS = 16 };
 
 /* The counters and gauges at the end of one second. The counters are totals since the start. */
 struct vitals_second {
+    uint64_t at_ms; /* a busy or paused member takes its samples late */
     struct core_pace writes, syncs;
     uint64_t applied, keys, live_bytes, size, leader, leader_changes, leader_transfers;
 };
@@ -56,6 +57,7 @@ struct vitals {
     uint64_t count;                               /* samples taken since the start */
     struct vitals_event events[VITALS_EVENTS];    /* a ring */
     uint64_t event_count;
+    uint64_t caught_up; /* the number of the first sample after the start or the last snapshot installation */
     uint64_t started_ms, leader_since_ms;
     struct growth growth;
     struct vitals_stop {
@@ -83,7 +85,10 @@ struct vitals {
 /* Takes a sample. Call it once a second, after a turn of the core. */
 void vitals_second(struct vitals *vitals);
 /* The time of the first sample, on the core's clock. */
-uint64_t vitals_started_ms(const struct vitals *vitals);
+static inline uint64_t vitals_started_ms(const struct vitals *vitals)
+{
+    return vitals->started_ms;
+}
 /* A peer has announced a clean stop. Its link is `restarting` until the peer reconnects, for at most five minutes. */
 void vitals_peer_stopping(struct vitals *vitals, uint64_t id);
 /* The member `from` starts on restored data, at this address (core/takeover.h). If the cluster has another member there,

@@ -71,9 +71,17 @@ static struct gateway_call *end(struct call *call)
     return gateway;
 }
 
+static void count_bytes(struct gateway_call *gateway, size_t bytes)
+{
+    gateway->sent_bytes += bytes;
+    if (gateway->client != NULL) {
+        gateway_client_sent(gateway->client, bytes, loop_now_ms(gateway->request->loop));
+    }
+}
+
 static void count_sent(struct call *call, size_t messages, size_t bytes)
 {
-    container_of(call, struct gateway_call, call)->sent_bytes += bytes;
+    count_bytes(container_of(call, struct gateway_call, call), bytes);
     call_count_sent(call, messages, bytes);
 }
 
@@ -123,7 +131,7 @@ static void done(struct gateway_call *gateway)
                          bytes_str(gateway->text == NULL ? "" : gateway->text), gateway->sent_bytes);
     }
     if (gateway->client != NULL) {
-        gateway_client_end(gateway->client, gateway->sent_bytes, loop_now_ms(loop));
+        gateway_client_end(gateway->client, loop_now_ms(loop));
     }
     free_arena(gateway->gateway, loop, &gateway->call.message_arena);
     free_arena(gateway->gateway, loop, &gateway->call.arena);
@@ -250,6 +258,7 @@ static void send_framed(struct call *call, const struct call_part *parts, size_t
     for (size_t i = 0; i < count; i++) {
         buffer_append(&all, parts[i].bytes.data, parts[i].bytes.len);
     }
+    count_bytes(gateway, all.len);
     begin(call);
     gateway_messages_write_framed(gateway->request, call->route->response, &gateway->rest, buffer_bytes(&all));
     buffer_free(&all);

@@ -335,7 +335,7 @@ static void second(struct loop_timer *timer)
         arena_free(&page->arena);
         page->overview = NULL;
     }
-    if (page->vitals.count % SECONDS_A_LOOK == 1) { /* from the first second on */
+    if (page->vitals.count % SECONDS_A_LOOK == 0) {
         server_sample_clients(page->server);
     }
     loop_timer_set(page->services->loop, timer, loop_now_ms(page->services->loop) + 1000);

@@ -4,6 +4,7 @@
 #include "grpc/service/range_fetch.h"
 #include "grpc/service/service_range.h"
 #include "kv/mvcc/response.h"
+#include "kv/usage/txn_reads.h"
 
 /* Allocated in the call's arena. */
 struct deferred_reply {
@@ -12,6 +13,8 @@ struct deferred_reply {
     struct services *services;
     struct call *call;
     struct arena arena; /* holds the message, unless the call's arena does */
+    const ProtobufCMessage *message;
+    const struct deferred_read *reads;
     struct kv_response *response;
     struct range_fetch *fetch; /* non-NULL while records are being read from disk */
     bool resolving;            /* the task resolves more reads in the middle of the response */
@@ -97,6 +100,7 @@ static void measure_some(struct service_task *task)
         range_fail_too_large(reply->call, length);
     } else {
         service_task_remove(task);
+        txn_reads_count(core_kv(reply->services->core), reply->call->request, reply->message, reply->reads);
         call_reply_stream(reply->call, length, &reply->source);
     }
 }
@@ -117,6 +121,8 @@ void deferred_reply(struct services *services, struct call *call, const Protobuf
         .source = {.read = source_read, .end = source_end},
         .services = services,
         .call = call,
+        .message = message,
+        .reads = deferred->first,
         .response = kv_response_start(message, deferred),
     };
     if (arena != NULL) {

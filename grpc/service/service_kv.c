@@ -4,6 +4,7 @@
 #include "grpc/service/service_range.h"
 
 #include "kv/raft_internal.pb-c.h"
+#include "kv/usage/txn_reads.h"
 
 static void put(void *service, struct call *call, const ProtobufCMessage *message)
 {
@@ -49,6 +50,7 @@ static void txn_read_done(struct core_txn_read *read, int error, Etcdserverpb__T
     } else if (read->read.deferred.first != NULL) {
         deferred_reply(txn->services, txn->call, &response->base, &read->read.deferred, NULL);
     } else {
+        txn_reads_count(core_kv(txn->services->core), txn->call->request, &response->base, NULL);
         long_reply(txn->services, txn->call, &response->base, NULL);
     }
 }

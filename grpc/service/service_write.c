@@ -3,6 +3,7 @@
 #include "grpc/service/long_reply.h"
 #include "grpc/service/observe/write_record.h"
 #include "grpc/service/service_range.h"
+#include "kv/usage/txn_reads.h"
 
 /* Fast path for a put response that has only a header, as most do. Returns false for any other response. */
 static bool reply_header(const struct service_write *write, const ProtobufCMessage *message)
@@ -30,6 +31,7 @@ static void written(struct core_request *request, int error, ProtobufCMessage *r
     } else if (request->deferred.first != NULL) {
         deferred_reply(write->services, write->call, response, &request->deferred, request->arena);
     } else if (!reply_header(write, response)) {
+        txn_reads_count(core_kv(write->services->core), write->call->request, response, NULL);
         long_reply(write->services, write->call, response, request->arena);
     }
 }

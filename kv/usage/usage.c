@@ -89,6 +89,12 @@ struct bytes kv_heaviest(struct kv *kv)
     return traffic_heaviest(kv->config.traffic);
 }
 
+uint64_t kv_live_keys(struct kv *kv)
+{
+    const struct index_range all = {bytes_of("", 1), bytes_of("", 1)};
+    return index_measure(kv->index, &all).keys;
+}
+
 uint64_t kv_live_bytes(struct kv *kv)
 {
     const struct index_range all = {bytes_of("", 1), bytes_of("", 1)};

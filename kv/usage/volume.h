@@ -12,6 +12,8 @@ struct kv;
 uint64_t kv_live_bytes(struct kv *kv);
 uint64_t kv_history_bytes(struct kv *kv); /* the size of all old revisions and tombstones */
 struct bytes kv_heaviest(struct kv *kv);  /* see traffic_heaviest */
+/* Unlike kv_stats, it leaves out the nameless key of a restore that bumped the revision. */
+uint64_t kv_live_keys(struct kv *kv);
 /* Resets the write counts of all key groups. */
 void kv_forget_writes(struct kv *kv);
 

@@ -5,6 +5,9 @@
 #include "cmd/kedgectl/status/top.h"
 #include "cmd/kedgectl/status/usage.h"
 
+#define MOST_CALLS 12  /* to one endpoint, for one sample */
+#define MOST_REPEATS 3 /* responses from known members, after which an endpoint is taken to reach no others */
+
 /* The start of every response that top asks for. */
 struct headed_response {
     ProtobufCMessage base;
@@ -41,6 +44,12 @@ static size_t member_count(const struct top *top)
     return top->members == NULL ? 0 : top->members->n_members;
 }
 
+/* A gRPC proxy lists only itself, without an ID. */
+static bool knows_members(const struct top *top)
+{
+    return member_count(top) > 0 && top->members->members[0]->id != 0;
+}
+
 static bool has_url(const struct urls *urls, const char *url)
 {
     for (size_t i = 0; i < urls->count; i++) {
@@ -55,7 +64,8 @@ static bool has_url(const struct urls *urls, const char *url)
 static struct urls urls_to_ask(struct top *top)
 {
     struct session *s = &top->s;
-    const size_t given = endpoints_count(s), members = cli_bool(s->call, "cluster") ? member_count(top) : 0;
+    const size_t given = endpoints_count(s),
+                 members = cli_bool(s->call, "cluster") && knows_members(top) ? member_count(top) : 0;
     size_t capacity = given + 1;
     for (size_t i = 0; i < members; i++) {
         capacity += top->members->members[i]->n_clienturls;
@@ -94,17 +104,23 @@ static void add_part(const struct top *top, struct top_answer *answer, const Pro
     }
 }
 
-/* The session's connection stays open, so behind a load balancer it reaches the same member for every sample. */
+/* The session's connection stays open, so behind a TCP load balancer it reaches the same member for every sample. A
+ * gRPC proxy picks a member for each call, so the request is repeated while it reaches new ones. */
 static const char *ask_session(struct top *top, const struct endpoint_request *query, struct top_answer *answer)
 {
     const struct session_call what = {query->what.path, true, top->s.timeout_ms};
-    ProtobufCMessage *response;
-    const char *error =
-        session_unary_on(&top->s, top->s.client, &answer->arena, &what, query->request, query->type, &response);
-    if (error == NULL) {
+    for (unsigned calls = 0, repeats = 0; calls < MOST_CALLS && repeats < MOST_REPEATS; calls++) {
+        const size_t known = answer->part_count;
+        ProtobufCMessage *response;
+        const char *error =
+            session_unary_on(&top->s, top->s.client, &answer->arena, &what, query->request, query->type, &response);
+        if (error != NULL) {
+            return error;
+        }
         add_part(top, answer, response, clock_monotonic_ns());
+        repeats += answer->part_count == known;
     }
-    return error;
+    return NULL;
 }
 
 static const char *cause_of(const Etcdserverpb__Member *member, const struct endpoint_result *results, size_t count)
@@ -119,13 +135,13 @@ static const char *cause_of(const Etcdserverpb__Member *member, const struct end
     return "not asked";
 }
 
-/* NULL if every member has responded. A gRPC proxy lists itself, without an ID. */
+/* NULL if every member has responded. */
 static const char *describe_missing(const struct top *top, struct top_answer *answer,
                                     const struct endpoint_result *results, size_t count)
 {
     struct arena *a = &answer->arena;
     const char *names = NULL, *cause = NULL;
-    if (member_count(top) == 0 || top->members->members[0]->id == 0) {
+    if (!knows_members(top)) {
         return "Data from other members may be missing (this endpoint does not list them)";
     }
     for (size_t i = 0; i < member_count(top); i++) {
@@ -151,14 +167,15 @@ const char *top_ask(struct top *top, const char *method, const ProtobufCMessage 
     const struct urls urls = urls_to_ask(top);
     const uint64_t begun_ns = clock_monotonic_ns();
     struct endpoint_result *results = endpoints_ask(&top->s, urls.list, urls.count, &query);
-    answer->parts = arena_alloc(&answer->arena, (urls.count + 1) * sizeof *answer->parts);
+    answer->parts = arena_alloc(&answer->arena, (urls.count + MOST_CALLS) * sizeof *answer->parts);
     for (size_t i = 0; i < urls.count; i++) {
         if (results[i].error == NULL) {
             add_part(top, answer, results[i].response, begun_ns + results[i].took_ns);
         }
         arena_join(&answer->arena, &results[i].arena);
     }
-    if (answer->part_count == 0 || (answer->part_count < member_count(top) && !has_url(&urls, top->s.endpoints[0]))) {
+    if (answer->part_count == 0 || !knows_members(top) ||
+        (answer->part_count < member_count(top) && !has_url(&urls, top->s.endpoints[0]))) {
         error = ask_session(top, &query, answer);
     }
     if (answer->part_count == 0) {

@@ -65,24 +65,27 @@ void section_figures(struct page *p)
 {
     const Kedgepb__Overview *o = p->overview;
     struct arena *a = p->arena;
-    size_t responding = 0, voters = 0;
+    size_t responding = 0, reporting = 0, voters = 0;
     double writes_per_s = 0, write_ms = 0;
     for (size_t i = 0; i < o->n_members; i++) {
         const Kedgepb__Vitals *vitals = o->members[i]->said;
         responding += vitals != NULL;
         voters += !o->members[i]->learner;
         if (vitals != NULL && vitals->writes != NULL) {
+            reporting++;
             writes_per_s += vitals->writes->per_s;
             write_ms += vitals->writes->per_s * vitals->writes->ms;
         }
     }
+    const char *scope =
+        reporting == o->n_members ? "10 s average" : arena_printf(a, "%zu of %zu members", reporting, o->n_members);
     html(p, "<dl class=\"figures\" id=\"figures\">");
     print_figure(p, "Responding", arena_printf(a, "%zu of %zu", responding, o->n_members),
                  arena_printf(a, "a quorum is %zu", voters / 2 + 1));
     print_figure(p, "Leader", p->leader == NULL ? "None" : text_member(p, p->leader),
                  arena_printf(a, "term %s", text_count(p, p->own->term)));
-    print_figure(p, "Writes", arena_printf(a, "%s/s", human_number(a, writes_per_s)), "10 s average");
-    print_figure(p, "Write latency", writes_per_s > 0 ? text_latency(p, write_ms / writes_per_s) : "–", "10 s average");
+    print_figure(p, "Writes", arena_printf(a, "%s/s", human_number(a, writes_per_s)), scope);
+    print_figure(p, "Write latency", writes_per_s > 0 ? text_latency(p, write_ms / writes_per_s) : "–", scope);
     print_figure(p, "Keys", text_count(p, p->own->keys),
                  arena_printf(a, "revision %s", text_count(p, (uint64_t)p->own->revision)));
     print_figure(p, "Database", human_bytes(a, p->own->size),

@@ -31,7 +31,9 @@ static void test_connections_of_a_host_are_one_client(void **state)
     for (int port = 1000; port < 1030; port++) {
         char peer[32];
         snprintf(peer, sizeof peer, "[::1]:%d", port);
-        gateway_client_end(gateway_client_begin(&clients, peer, (struct bytes){0}, 12000), 100, 12000);
+        struct gateway_client *client = gateway_client_begin(&clients, peer, (struct bytes){0}, 12000);
+        gateway_client_sent(client, 100, 12000);
+        gateway_client_end(client, 12000);
     }
     gateway_client_begin(&clients, "[::1]:5", bytes_str("patroni"), 12000);
     assert_true(lists(&clients, 15000, "[::1] (JSON) : 30 calls, 2.0/s, 200 B/s, 0 open"));
@@ -50,8 +52,8 @@ static void test_a_full_table_keeps_open_calls(void **state)
         gateway_client_begin(&clients, peer, (struct bytes){0}, 1000);
     }
     assert_true(lists(&clients, 1000, "others (JSON) : 0 calls, 0.0/s, 0 B/s, 2 open"));
-    gateway_client_end(&clients.known[7], 0, 2000);
-    gateway_client_end(&clients.known[3], 0, 3000);
+    gateway_client_end(&clients.known[7], 2000);
+    gateway_client_end(&clients.known[3], 3000);
     gateway_client_begin(&clients, "@", (struct bytes){0}, 4000);
     assert_true(lists(&clients, 4000, "@ (JSON) : 0 calls"));
     assert_true(lists(&clients, 4000, "10.0.0.3 (JSON)"));

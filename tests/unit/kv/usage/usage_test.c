@@ -300,6 +300,32 @@ static void test_a_bulk_deletion_counts_each_key_in_its_group(void **state)
     traffic_free(traffic);
 }
 
+static void test_a_full_table_reports_dropped_counts(void **state)
+{
+    (void)state;
+    struct traffic *traffic = traffic_new(3);
+    struct traffic_counts before = {0}, counts;
+    char key[32];
+    for (unsigned i = 0; i < 5120; i++) {
+        snprintf(key, sizeof key, "/r/%u/k", i % 512);
+        traffic_wrote(traffic, bytes_str(key), 1);
+    }
+    for (unsigned i = 0; i < 100; i++) { /* two new groups must not keep replacing each other */
+        traffic_of(traffic, bytes_str("/r/a/"), false, &before);
+        traffic_wrote(traffic, bytes_str("/r/a/k"), 1);
+        traffic_wrote(traffic, bytes_str("/r/b/k"), 1);
+    }
+    traffic_of(traffic, bytes_str("/r/a/"), false, &counts);
+    assert_int_equal(counts.writes, 100);
+    assert_int_equal(counts.resets, before.resets);
+    traffic_of(traffic, bytes_str("/r/0/"), false, &counts);
+    assert_int_equal(counts.resets, 2);
+    traffic_of(traffic, bytes_str(""), false, &counts);
+    assert_int_equal(counts.writes, 5320);
+    assert_int_equal(counts.resets, 0);
+    traffic_free(traffic);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -308,6 +334,7 @@ int main(void)
         cmocka_unit_test(test_pieces_add_up),
         cmocka_unit_test(test_sizes_match_a_model_across_compactions_and_restarts),
         cmocka_unit_test(test_sizes_are_exact_after_each_slice_of_a_compaction),
+        cmocka_unit_test(test_a_full_table_reports_dropped_counts),
         cmocka_unit_test(test_traffic_is_counted_by_group),
         cmocka_unit_test(test_busy_groups_stay),
         cmocka_unit_test(test_a_long_key_makes_no_long_group),
