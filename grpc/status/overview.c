@@ -466,16 +466,16 @@ static void print_stages(struct paper *p, const Kedgepb__Overview *o)
 
 static void print_groups(struct paper *p, const Kedgepb__Overview *o)
 {
-    static const char *const headings[] = {"prefix", "keys", "bytes", "history", "writes since start", "reads"};
+    static const char *const headings[] = {"prefix", "keys", "bytes", "writes since start", "reads", "history"};
     begin_table(p, headings, 6);
     for (size_t i = 0; i < o->n_groups; i++) {
         const char **cells = row(p);
         cells[0] = quoted(p, o->groups[i]->name);
         cells[1] = arena_printf(&p->arena, "%" PRIu64, o->groups[i]->keys);
         cells[2] = human_bytes(&p->arena, o->groups[i]->bytes);
-        cells[3] = o->groups[i]->history_known ? human_bytes(&p->arena, o->groups[i]->history_bytes) : "-";
-        cells[4] = arena_printf(&p->arena, "%" PRIu64, o->groups[i]->writes);
-        cells[5] = arena_printf(&p->arena, "%" PRIu64, o->groups[i]->reads);
+        cells[3] = arena_printf(&p->arena, "%" PRIu64, o->groups[i]->writes);
+        cells[4] = arena_printf(&p->arena, "%" PRIu64, o->groups[i]->reads);
+        cells[5] = o->groups[i]->history_known ? human_bytes(&p->arena, o->groups[i]->history_bytes) : "-";
     }
     end_table(p, "Largest key prefixes");
 }

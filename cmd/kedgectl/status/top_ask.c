@@ -104,6 +104,12 @@ static void add_part(const struct top *top, struct top_answer *answer, const Pro
     }
 }
 
+/* A proxy with a namespace refuses the call too, but with an explanation of its own. */
+static bool is_etcd(enum grpc_code code, const char *error)
+{
+    return error != NULL && code == GRPC_UNIMPLEMENTED && strstr(error, "unknown service") != NULL;
+}
+
 /* The session's connection stays open, so behind a TCP load balancer it reaches the same member for every sample. A
  * gRPC proxy picks a member for each call, so the request is repeated while it reaches new ones. */
 static const char *ask_session(struct top *top, const struct endpoint_request *query, struct top_answer *answer)
@@ -112,8 +118,12 @@ static const char *ask_session(struct top *top, const struct endpoint_request *q
     for (unsigned calls = 0, repeats = 0; calls < MOST_CALLS && repeats < MOST_REPEATS; calls++) {
         const size_t known = answer->part_count;
         ProtobufCMessage *response;
-        const char *error =
-            session_unary_on(&top->s, top->s.client, &answer->arena, &what, query->request, query->type, &response);
+        enum grpc_code code;
+        const char *error = session_unary_code(&top->s, top->s.client, &answer->arena, &what, query->request,
+                                               query->type, &response, &code);
+        if (is_etcd(code, error)) {
+            return "top needs a member that runs kedge, and this endpoint runs etcd; use kedgectl status instead";
+        }
         if (error != NULL) {
             return error;
         }
@@ -128,7 +138,9 @@ static const char *cause_of(const Etcdserverpb__Member *member, const struct end
     for (size_t i = 0; i < count; i++) {
         for (size_t u = 0; u < member->n_clienturls; u++) {
             if (strcmp(results[i].endpoint, member->clienturls[u]) == 0) {
-                return results[i].error != NULL ? results[i].error : "its URL leads to another member";
+                return is_etcd(results[i].code, results[i].error) ? "it runs etcd"
+                       : results[i].error != NULL                 ? results[i].error
+                                                                  : "its URL leads to another member";
             }
         }
     }

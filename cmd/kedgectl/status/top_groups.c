@@ -93,15 +93,14 @@ static void print_view(const struct top_screen *screen, const struct view *view)
     struct arena *arena = screen->arena;
     bool wide = screen->columns >= WIDE + LEAST_NAME;
     size_t before = wide ? WIDE : NARROW, max_width = screen->columns > before + 10 ? screen->columns - before : 10;
-    top_headings(screen, arena_printf(arena, "%8s %6s %7s %8s%s %7s%s  KEYS THAT BEGIN WITH", "KEYS", "SIZE", "HISTORY",
+    top_headings(screen, arena_printf(arena, "%8s %6s %8s%s %7s%s HISTORY  KEYS THAT BEGIN WITH", "KEYS", "SIZE",
                                       "WRITES/S", wide ? " WRITTEN/S" : "", "READS/S", wide ? "    READ/S" : ""));
     for (size_t i = 0; i < view->count && i < screen->lines; i++) {
         const struct row *row = &view->rows[i];
-        buffer_printf(out, "%8" PRIu64 " %6s %7s", row->group->keys, human_bytes(arena, row->group->bytes),
-                      history_text(arena, row->group, "-"));
+        buffer_printf(out, "%8" PRIu64 " %6s", row->group->keys, human_bytes(arena, row->group->bytes));
         print_rate(out, arena, &row->writes, 8, wide);
         print_rate(out, arena, &row->reads, 7, wide);
-        buffer_printf(out, "  ");
+        buffer_printf(out, " %7s  ", history_text(arena, row->group, "-"));
         print_name(out, arena, row->group, max_width);
     }
 }

@@ -146,6 +146,12 @@ def test_open_watches_count_as_their_clients_bytes(member):
     check(sum(100000 <= c.get("bytes", 0) < 105000 for c in clients) == 2, clients)
 
 
+@pytest.mark.etcd
+def test_top_says_that_it_needs_kedge():
+    result = programs.ctl(Member(program=programs.ETCD).start(), "top", "--command-timeout=60s")
+    check(result.status == 1 and "this endpoint runs etcd" in result.errors, result)
+
+
 def overview(member):
     return json.loads(member.get("/status?format=json"))
 

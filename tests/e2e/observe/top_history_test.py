@@ -102,4 +102,4 @@ def test_the_finding_names_the_prefix_whose_history_fills_the_quota():
     out = programs.ctl(member, "status").out
     check("Keys under /r/configmaps/" in out and "Next: run kedgectl compact" in out, out)
     first = said(member, "top").splitlines()[1].split()
-    check_equal("top's first row", first[:5] + first[-1:], ["1", "400", "kB", "13", "MB", "/r/configmaps/"])
+    check_equal("top's first row", first[:3] + first[-3:], ["1", "400", "kB", "13", "MB", "/r/configmaps/"])
