@@ -179,6 +179,40 @@ static const char *plan_along(const struct choosing *c, const struct backup_line
                                                  backup_choices_text(c->arena, c->catalog));
 }
 
+/* A lineage that ran at the time counts even if its files have a gap there. */
+static bool covers_time(const struct choosing *c, const struct backup_lineage *lineage)
+{
+    const struct backup_restore_goal aim = c->request->aim;
+    if (!starts_after(lineage, aim) || lineage->about.origin == KV_LINEAGE_DIVERGED) {
+        return aim.time_s <= lineage->end.time_s;
+    }
+    struct backup_plan inherited;
+    return parent_of(c->catalog, lineage) == NULL &&
+           backup_plan_make(c->arena, lineage, NULL, aim, false, &inherited) == NULL;
+}
+
+/* Returns false unless exactly one lineage covers the time. Revisions repeat, so they identify no lineage. */
+static bool plan_by_time(const struct choosing *c, struct backup_plan *out)
+{
+    const struct backup_restore_goal aim = c->request->aim;
+    const struct backup_lineage *only = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < c->catalog->count && aim.time_s != 0; i++) {
+        if (covers_time(c, &c->catalog->lineages[i])) {
+            only = &c->catalog->lineages[i];
+            count++;
+        }
+    }
+    if (count != 1 || backup_plan_make(c->arena, only, NULL, aim, false, out) != NULL) {
+        return false;
+    }
+    out->chosen_by_time = true;
+    out->warning = arena_printf(
+        c->arena, "using lineage %" PRIx64 " of cluster %" PRIx64 " (%s), the only one that covers %s", only->about.id,
+        only->cluster_id, backup_origin_text(c->arena, only), backup_time_text(c->arena, aim.time_s));
+    return true;
+}
+
 static const char *follow_ancestry(const struct choosing *c, struct backup_plan *out)
 {
     const struct backup_catalog *catalog = c->catalog;
@@ -194,6 +228,9 @@ static const char *follow_ancestry(const struct choosing *c, struct backup_plan 
             head = lineage;
             heads++;
         }
+    }
+    if (!agreed && c->request->read_only && plan_by_time(c, out)) {
+        return NULL;
     }
     if (answer == NULL || (!agreed && !CANARY(NEWEST_LINEAGE_WINS))) {
         return arena_printf(c->arena,

@@ -18,6 +18,9 @@ struct backup_request {
     uint64_t lineage;      /* 0 = follow the ancestry */
     const char *backup;    /* the name of the backup to start from; NULL = the best one */
     bool allow_incomplete; /* continue despite unreadable manifests, and stop at a gap or a corrupt segment */
+    /* The caller replaces no data. If the ancestry is ambiguous and only one lineage covers the time, it gets that
+     * one with a warning. A restore must not: that lineage may be a drill, while production's archive lags. */
+    bool read_only;
 };
 
 /* Returns NULL, or why the choice failed. The plan points into the catalog. */

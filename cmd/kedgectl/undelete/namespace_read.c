@@ -233,7 +233,7 @@ static int read_backup(const struct namespace_recovery *n)
     struct kv_validation_facts facts = {0};
     struct scan scan = {.n = n};
     const char *from = redact_url(u->arena, u->from);
-    int status = restore_point_reach(u->session.call, u->from, NULL, &past);
+    int status = undelete_reach(u, &past);
     status = status != CLI_OK ? status : diff_side_scan(u->session.call, &past, take_row, &scan, &facts);
     u->revision = past.at_revision != 0 ? past.at_revision : facts.revision;
     restore_point_end(&past);

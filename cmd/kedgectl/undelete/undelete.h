@@ -75,6 +75,9 @@ int undelete_find_revision(struct undelete *u);
 /* Both set u->keys and the revisions. */
 int undelete_find_in_history(struct undelete *u);
 int undelete_find_in_backup(struct undelete *u);
+struct restore_point;
+/* restore_point_reach for --from. */
+int undelete_reach(struct undelete *u, struct restore_point *past);
 
 /* Sets lease_lost of the missing keys. */
 int undelete_check_leases(struct undelete *u);

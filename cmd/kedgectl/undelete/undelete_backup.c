@@ -3,6 +3,7 @@
 #include "cmd/kedgectl/undelete/undelete.h"
 #include "cmd/kedgeutl/diff/diff_side.h"
 #include "cmd/kedgeutl/restore/restore_point.h"
+#include "snapshot/backup/backup_choose.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -33,6 +34,41 @@ struct state {
     int64_t older_backup;                 /* the revision of the newest backup before the compaction; 0 = none */
     int64_t deleted_at, earlier_deletion; /* the last two deletions in the range; 0 = none */
 };
+
+/* --- choosing the lineage ----------------------------------------------------------------------------------------- */
+
+/* If the server's own backups end before the time, the lineage that covers it is a drill or another cluster. */
+static int check_cluster(struct undelete *u, const struct restore_point *past)
+{
+    const struct session_call what = {MAINTENANCE_STATUS, true, u->session.timeout_ms};
+    const struct backup_catalog *catalog = &past->destination.catalog;
+    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    Etcdserverpb__StatusResponse *response;
+    const char *error = session_unary(&u->session, &what, &request.base, &etcdserverpb__status_response__descriptor,
+                                      (ProtobufCMessage **)&response);
+    if (error != NULL || response->header == NULL) {
+        return cli_fail(CLI_ERROR,
+                        "cannot compare that lineage with the server's cluster: %s. To use it, pass --lineage %" PRIx64,
+                        error != NULL ? error : "the response has no header", past->plan.lineage->about.id);
+    }
+    const uint64_t cluster_id = response->header->cluster_id;
+    for (size_t i = 0; i < catalog->count && past->plan.lineage->cluster_id != cluster_id; i++) {
+        if (catalog->lineages[i].cluster_id == cluster_id && catalog->lineages[i].about.start_s <= past->aim.time_s) {
+            return cli_fail(CLI_ERROR,
+                            "the server is in cluster %" PRIx64 ", whose backups do not cover that time. "
+                            "Pass an earlier --at, or choose a lineage:%s",
+                            cluster_id, backup_choices_text(u->arena, catalog));
+        }
+    }
+    return CLI_OK;
+}
+
+int undelete_reach(struct undelete *u, struct restore_point *past)
+{
+    past->read_only = true;
+    const int status = restore_point_reach(u->session.call, u->from, NULL, past);
+    return status == CLI_OK && past->plan.chosen_by_time ? check_cluster(u, past) : status;
+}
 
 /* --- reading one state -------------------------------------------------------------------------------------------- */
 
@@ -98,7 +134,7 @@ static int state_read(struct undelete *u, struct backup_restore_goal aim, struct
     struct kv_validation_facts facts = {0};
     *s = (struct state){.u = u};
     keymap_init(&s->map, 0);
-    int status = restore_point_reach(u->session.call, u->from, NULL, &past);
+    int status = undelete_reach(u, &past);
     status = status != CLI_OK ? status : diff_side_scan(u->session.call, &past, take_row, s, &facts);
     s->revision = past.at_revision != 0 ? past.at_revision : facts.revision;
     s->compacted = facts.compact_revision;

@@ -216,7 +216,8 @@ static bool has_bad_suffix(struct arena *arena, const char *name)
 
 int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix, bool values, struct diff_side *out)
 {
-    struct restore_point past = {.shares_flags = is_data_dir(call, call->args[0]) != is_data_dir(call, call->args[1])};
+    struct restore_point past = {.read_only = true,
+                                 .shares_flags = is_data_dir(call, call->args[0]) != is_data_dir(call, call->args[1])};
     const char *name = split(call, what, &past.aim);
     *out = (struct diff_side){0};
     if (has_bad_suffix(&call->arena, name)) {

@@ -258,6 +258,7 @@ int restore_point_reach(struct cli_call *call, const char *where, const char *ba
         past->lags = error == NULL && member_files_warn_if_lagging(arena, where);
         return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s%s", error, restore_point_hint(call, past));
     }
+    request.read_only = past->read_only;
     error = error != NULL ? error : backup_choose(arena, &past->destination.catalog, &request, &past->plan);
     error = error != NULL ? error : restore_point_build(arena, where, backend, past);
     return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s", error);
@@ -266,7 +267,7 @@ int restore_point_reach(struct cli_call *call, const char *where, const char *ba
 int restore_point_find(struct cli_call *call, const char *backend, const volatile sig_atomic_t *stop,
                        struct restore_point *out)
 {
-    *out = (struct restore_point){.stop = stop};
+    *out = (struct restore_point){.stop = stop, .read_only = true};
     int status = restore_point_parse_goal(call, &out->aim);
     return status != CLI_OK ? status : restore_point_reach(call, call->args[0], backend, out);
 }

@@ -28,6 +28,7 @@ struct restore_point {
     const struct age_keys *keys;
     const volatile sig_atomic_t *stop;
     const char *wal_dir; /* of a data directory; set it to give --source-wal-dir a default */
+    bool read_only;      /* as in backup_request */
     bool shares_flags;   /* a data directory is compared with backups, so each ignores the other's flags */
 
     /* The manifest of the source backup. NULL for a snapshot file without one. */
@@ -47,11 +48,11 @@ struct restore_point {
 int restore_point_parse_goal(struct cli_call *call, struct backup_restore_goal *aim);
 /* The same for --at alone, which must have been given. */
 int restore_point_parse_at(struct cli_call *call, int64_t *time_s);
-/* Fills in *past, which must be zeroed except for `aim` and optionally `wal_dir`, `shares_flags` and `stop`
- * (nonzero interrupts the work). `backend` is the directory for a temporary database; NULL = the default.
+/* Fills in *past, which must be zeroed except for `aim` and optionally `wal_dir`, `read_only`, `shares_flags`
+ * and `stop` (nonzero interrupts the work). `backend` is the directory for a temporary database; NULL = the default.
  * Returns CLI_OK, or prints an error and returns an exit status. Call restore_point_end in either case. */
 int restore_point_reach(struct cli_call *call, const char *where, const char *backend, struct restore_point *past);
-/* restore_point_parse_goal and restore_point_reach together, for the command's first argument. */
+/* restore_point_parse_goal and restore_point_reach together, for a command that only reads its first argument. */
 int restore_point_find(struct cli_call *call, const char *backend, const volatile sig_atomic_t *stop,
                        struct restore_point *out);
 void restore_point_end(struct restore_point *past);

@@ -158,6 +158,21 @@ static void test_a_parent_that_keeps_running_is_not_replaced(void **state)
     expect_refusal(f, latest, "Choose one");
 }
 
+static void test_a_reader_gets_the_only_lineage_that_covers_the_time(void **state)
+{
+    struct fixture *f = *state;
+    const struct backup_request reader = {.aim.time_s = NOON + 110, .read_only = true};
+    fork_production(f, KV_LINEAGE_RESTORE, 12, HERE);
+    expect_choice(f, reader, CHILD, 30);
+    assert_non_null(strstr(f->plan.warning, "using lineage b2 "));
+    expect_refusal(f, at_second(110), "Choose one");
+    expect_refusal(f, (struct backup_request){.read_only = true}, "Choose one");
+    expect_refusal(f, (struct backup_request){.aim.revision = 30, .read_only = true}, "Choose one");
+    add_backup(f, 40, 200); /* production ran at that time too, although no file has it */
+    expect_refusal(f, reader, "Choose one");
+    expect_choice(f, (struct backup_request){.aim.time_s = NOON + 200, .read_only = true}, PRODUCTION, 40);
+}
+
 static void test_a_restore_to_an_earlier_point_leaves_two_answers(void **state)
 {
     struct fixture *f = *state;
@@ -270,6 +285,7 @@ int main(void)
         TEST(test_a_restore_in_place_replaces_its_parent),
         TEST(test_a_drill_on_other_addresses_needs_a_choice_even_if_production_is_idle),
         TEST(test_a_parent_that_keeps_running_is_not_replaced),
+        TEST(test_a_reader_gets_the_only_lineage_that_covers_the_time),
         TEST(test_a_restore_to_an_earlier_point_leaves_two_answers),
         TEST(test_a_forced_cluster_replaces_its_parent_but_shares_revisions_with_it),
         TEST(test_a_diverged_copy_is_never_followed),
