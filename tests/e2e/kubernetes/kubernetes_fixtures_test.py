@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 import tempfile
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -19,11 +20,16 @@ GO = shutil.which("go", path=os.environ["PATH"] + ":/usr/local/go/bin")
 pytestmark = [pytest.mark.own_suite("it downloads k8s.io/api"), pytest.mark.skipif(not GO, reason="no Go")]
 
 
-def testdata():
-    """Of the release that the tests' control plane has."""
-    version = re.search(r"k8s\.io/api => k8s\.io/api (\S+)", (INTEROP / "kubernetes/go.mod").read_text())[1]
-    found = subprocess.check_output([GO, "mod", "download", "-json", f"k8s.io/api@{version}"], cwd=tempfile.gettempdir())
-    return Path(json.loads(found)["Dir"]) / "testdata"
+def newest_fixtures(folder):
+    """Go downloads a module that needs a newer compiler, but exits with 1 instead of unpacking it."""
+    version = re.findall(r'"(v0\.\d+\.\d+)"', (INTEROP / "kubernetes_types/main.go").read_text())[-1]
+    module = f"k8s.io/api@{version}"
+    done = subprocess.run([GO, "mod", "download", "-json", module], cwd=tempfile.gettempdir(), stdout=subprocess.PIPE, check=False)
+    found = json.loads(done.stdout)
+    tally.expect(f"{module} is downloaded", "Sum" in found, found)
+    with zipfile.ZipFile(found["Zip"]) as archive:
+        archive.extractall(folder, [name for name in archive.namelist() if name.startswith(f"{module}/testdata/")])
+    return Path(folder, module, "testdata")
 
 
 def check_release(member, release):
@@ -52,8 +58,8 @@ def test_the_table_of_types_is_current():
 
 
 @pytest.mark.flags("--unsafe-no-fsync")
-def test_each_fixture_is_decoded(member):
-    releases = sorted(path for path in testdata().iterdir() if path.is_dir())
+def test_each_fixture_is_decoded(member, folder):
+    releases = sorted(path for path in newest_fixtures(folder).iterdir() if path.is_dir())
     tally.expect("the testdata has earlier releases", len(releases) > 1, releases)
     for release in releases:
         check_release(member, release)

@@ -20,7 +20,7 @@ import (
 
 // Oldest first. Never remove one: Kubernetes drops API versions and fields, but backups still have them.
 var releases = []string{
-	"v0.29.0", "v0.30.0", "v0.31.0", "v0.32.0", "v0.33.0", "v0.34.0", "v0.35.0", "v0.36.0", "v0.37.0",
+	"v0.29.0", "v0.30.0", "v0.31.0", "v0.32.0", "v0.33.0", "v0.34.0", "v0.35.0", "v0.36.0", "v0.37.0", "v0.38.0",
 }
 
 const (
@@ -180,8 +180,33 @@ func read(version string) *table {
 	return r.table
 }
 
+// compatible is true if f decodes all that was stored as old. A type changes its name when it graduates to another API version.
+func (t *table) compatible(old field, newer *table, f field, visited map[[2]string]bool) bool {
+	if old.name != f.name || old.shape != f.shape {
+		return false
+	}
+	pair := [2]string{old.typ, f.typ}
+	if old.typ == f.typ || visited[pair] {
+		return true
+	}
+	visited[pair] = true
+	for number, inner := range t.messages[old.typ] {
+		if !t.compatible(inner, newer, newer.messages[f.typ][number], visited) {
+			return false
+		}
+	}
+	return t.messages[old.typ] != nil && newer.messages[f.typ] != nil
+}
+
 // merge adds a newer release. Only a field that all releases have is shown as null when it is not stored.
 func (t *table) merge(newer *table, version string) {
+	for name, fields := range newer.messages {
+		for number, f := range fields {
+			if old, had := t.messages[name][number]; had && !t.compatible(old, newer, f, map[[2]string]bool{}) {
+				log.Fatalf("%s reuses field %d of %s, so old objects would be misread: %v -> %v", version, number, name, old, f)
+			}
+		}
+	}
 	maps.Copy(t.kinds, newer.kinds)
 	for name, fields := range newer.messages {
 		known, seen := t.messages[name]
@@ -194,11 +219,7 @@ func (t *table) merge(newer *table, version string) {
 			known[number] = old
 		}
 		for number, f := range fields {
-			old, had := known[number]
-			if had && (old.name != f.name || old.typ != f.typ || old.shape != f.shape) {
-				log.Fatalf("%s reuses field %d of %s, so old objects would be misread: %v -> %v", version, number, name, old, f)
-			}
-			f.null = old.null
+			f.null = known[number].null
 			known[number] = f
 		}
 	}

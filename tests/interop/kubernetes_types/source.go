@@ -1,22 +1,23 @@
 package main
 
 import (
+	"archive/zip"
 	"encoding/json"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io/fs"
 	"log"
 	"os"
 	"os/exec"
 	"path"
-	"path/filepath"
 	"strconv"
 	"strings"
 )
 
 // A release is the source code of k8s.io/api and k8s.io/apimachinery at one version.
 type release struct {
-	modules  map[string]string // the directory of each module
+	modules  map[string]fs.FS // the files of each module
 	packages map[string]*goPackage
 }
 
@@ -42,25 +43,27 @@ func must[T any](value T, err error) T {
 }
 
 func download(version string) *release {
-	r := &release{modules: map[string]string{}, packages: map[string]*goPackage{}}
+	r := &release{modules: map[string]fs.FS{}, packages: map[string]*goPackage{}}
 	for _, module := range []string{api, "k8s.io/apimachinery"} {
 		command := exec.Command("go", "mod", "download", "-json", module+"@"+version)
 		command.Dir = os.TempDir() // outside this module, whose go.sum must not change
 		command.Stderr = os.Stderr
 		output, err := command.Output()
-		var result struct{ Dir string }
-		if err != nil || json.Unmarshal(output, &result) != nil {
+		var result struct{ Zip, Sum, Error string }
+		downloaded := json.Unmarshal(output, &result) == nil && result.Sum != ""
+		// Go downloads a module that needs a newer compiler, but does not unpack it. Nothing is compiled here.
+		if !downloaded || (err != nil && !strings.Contains(result.Error, "requires go >=")) {
 			log.Fatalf("cannot download %s@%s: %v\n%s", module, version, err, output)
 		}
-		r.modules[module] = result.Dir
+		r.modules[module] = must(fs.Sub(must(zip.OpenReader(result.Zip)), module+"@"+version))
 	}
 	return r
 }
 
 // apiPackages returns the import path of each group and version.
 func (r *release) apiPackages() (paths []string) {
-	for _, file := range must(filepath.Glob(r.modules[api] + "/*/v*/generated.proto")) {
-		paths = append(paths, api+strings.TrimPrefix(filepath.Dir(file), r.modules[api]))
+	for _, file := range must(fs.Glob(r.modules[api], "*/v*/generated.proto")) {
+		paths = append(paths, path.Join(api, path.Dir(file)))
 	}
 	return paths
 }
@@ -72,12 +75,13 @@ func (r *release) load(importPath string) *goPackage {
 	p := &goPackage{path: importPath, types: map[string]*goType{}, customJSON: map[string]bool{}}
 	r.packages[importPath] = p
 	parts := strings.SplitN(importPath, "/", 3)
-	if len(parts) < 3 || r.modules[parts[0]+"/"+parts[1]] == "" {
+	if len(parts) < 3 || r.modules[parts[0]+"/"+parts[1]] == nil {
 		log.Fatalf("a field has a type from %s, which is not downloaded", importPath)
 	}
-	for _, name := range must(filepath.Glob(filepath.Join(r.modules[parts[0]+"/"+parts[1]], parts[2], "*.go"))) {
-		if base := filepath.Base(name); !strings.HasSuffix(base, "_test.go") && !strings.Contains(base, "generated") {
-			p.read(must(parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)))
+	files := r.modules[parts[0]+"/"+parts[1]]
+	for _, name := range must(fs.Glob(files, path.Join(parts[2], "*.go"))) {
+		if base := path.Base(name); !strings.HasSuffix(base, "_test.go") && !strings.Contains(base, "generated") {
+			p.read(must(parser.ParseFile(token.NewFileSet(), name, must(fs.ReadFile(files, name)), parser.SkipObjectResolution)))
 		}
 	}
 	return p
