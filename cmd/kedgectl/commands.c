@@ -226,6 +226,8 @@ static const struct cli_flag history_flags[] = {
 static const struct cli_flag undelete_flags[] = {
     BOOL("prefix", "all keys that start with <key>"),
     {"namespace", 0, CLI_STRING, "", NULL, false, "print this Kubernetes namespace and its objects, and write nothing"},
+    {"resource", 0, CLI_STRING, "", NULL, false, "print the deleted Kubernetes objects of this TYPE or TYPE/NAME, with what they owned"},
+    BOOL("script", "print Kubernetes objects as a shell script that also restores volume bindings and owners"),
     {"from", 0, CLI_STRING, "", NULL, false,
      "read the keys from a snapshot file, a backup directory or s3://BUCKET/PREFIX"},
     RESTORE_POINT_FLAGS,
@@ -260,11 +262,12 @@ static const char undelete_about[] =
     "The values come from the server's history. After a compaction, use --from to read them from a backup. The command\n"
     "also works against etcd, where --at needs --from.\n"
     "\n"
-    "With --namespace, it takes no key. It prints a Kubernetes namespace as it was before its deletion, for kubectl:\n"
+    "With --namespace or --resource, it takes no key. It prints deleted Kubernetes objects for kubectl:\n"
     "\n"
-    "    kedgectl undelete --namespace shop | kubectl create -f -\n"
+    "    kedgectl undelete --namespace shop --script >restore.sh\n"
+    "    kedgectl undelete --resource deployment/web | kubectl create -f -\n"
     "\n"
-    "The output includes Secrets. It leaves out Events, Leases, and objects that a restored controller creates again.\n"
+    "The output includes Secrets. It leaves out finished work, and what a controller creates again without loss.\n"
     "An object with a field that kedge does not know is printed only with --allow-incomplete, without that field.";
 
 static const char get_about[] =

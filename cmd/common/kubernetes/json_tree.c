@@ -21,16 +21,21 @@ void json_tree_append(struct json_tree *parent, struct bytes name, struct json_t
     parent->last = child;
 }
 
-struct json_tree *json_tree_get(const struct json_tree *object, const char *name)
+static struct json_tree *find_field(const struct json_tree *object, struct bytes name)
 {
     struct json_tree *found = NULL;
     if (object == NULL || object->type != JSON_TREE_OBJECT) {
         return NULL;
     }
     for (struct json_tree *field = object->first; field != NULL; field = field->next) {
-        found = bytes_equal(field->name, bytes_str(name)) ? field : found;
+        found = bytes_equal(field->name, name) ? field : found;
     }
     return found;
+}
+
+struct json_tree *json_tree_get(const struct json_tree *object, const char *name)
+{
+    return find_field(object, bytes_str(name));
 }
 
 struct bytes json_tree_get_string(const struct json_tree *object, const char *name)
@@ -51,6 +56,41 @@ void json_tree_remove(struct json_tree *object, const char *name)
         if (!bytes_equal(field->name, bytes_str(name))) {
             json_tree_append(object, field->name, field);
         }
+    }
+}
+
+struct json_tree *json_tree_at(const struct json_tree *object, const char *path)
+{
+    for (const char *dot; (dot = strchr(path, '.')) != NULL; path = dot + 1) {
+        object = find_field(object, bytes_of(path, (size_t)(dot - path)));
+    }
+    return json_tree_get(object, path);
+}
+
+struct json_tree *json_tree_first(const struct json_tree *object, const char *path)
+{
+    const struct json_tree *found = json_tree_at(object, path);
+    return found != NULL ? found->first : NULL;
+}
+
+struct bytes json_tree_text(const struct json_tree *object, const char *path)
+{
+    const struct json_tree *found = json_tree_at(object, path);
+    return found != NULL && found->text.len > 0 ? found->text : bytes_str("");
+}
+
+bool json_tree_is(const struct json_tree *object, const char *path, const char *text)
+{
+    return bytes_equal(json_tree_text(object, path), bytes_str(text));
+}
+
+void json_tree_set(struct arena *arena, struct json_tree *object, const char *name, const struct json_tree *value)
+{
+    if (object != NULL && object->type == JSON_TREE_OBJECT && value != NULL) {
+        struct json_tree *copy = arena_alloc(arena, sizeof *copy);
+        *copy = *value;
+        json_tree_remove(object, name);
+        json_tree_append(object, bytes_str(name), copy);
     }
 }
 

@@ -35,4 +35,12 @@ struct json_tree *json_tree_get(const struct json_tree *object, const char *name
 struct bytes json_tree_get_string(const struct json_tree *object, const char *name); /* empty if it is not a string */
 void json_tree_remove(struct json_tree *object, const char *name);
 
+/* These follow a path of fields, such as "spec.claimRef.uid", and take whatever is missing as empty. */
+struct json_tree *json_tree_at(const struct json_tree *object, const char *path);
+struct json_tree *json_tree_first(const struct json_tree *object, const char *path); /* its first item or field */
+struct bytes json_tree_text(const struct json_tree *object, const char *path);       /* of a string or a literal */
+bool json_tree_is(const struct json_tree *object, const char *path, const char *text);
+/* Sets a field to a node that shares the children of `value`. Does nothing without an object or a value. */
+void json_tree_set(struct arena *arena, struct json_tree *object, const char *name, const struct json_tree *value);
+
 #endif

@@ -6,7 +6,7 @@
 #include "base/text/redact.h"
 #include "cmd/common/output/json.h"
 #include "cmd/kedgectl/status/usage.h"
-#include "cmd/kedgectl/undelete/namespace.h"
+#include "cmd/kedgectl/undelete/objects/objects.h"
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/identity.h"
 #include "cmd/kedgeutl/restore/restore_point.h"
@@ -37,7 +37,11 @@ static int parse_aim(struct cli_call *call, struct backup_restore_goal *aim)
 static int parse_range(struct cli_call *call, struct undelete *u)
 {
     if (call->arg_count != 1) {
-        return cli_fail(CLI_BAD_ARGS, "undelete takes one key, one prefix with --prefix, or --namespace");
+        return cli_fail(CLI_BAD_ARGS, "undelete takes one key, one prefix with --prefix, or --namespace or --resource");
+    }
+    if (cli_bool(call, "script")) {
+        return cli_fail(CLI_BAD_ARGS,
+                        "--script is for Kubernetes objects. Pass --namespace or --resource instead of a key");
     }
     const struct bytes registry = bytes_str("/registry/"), key = cli_arg(call, 0);
     bool prefix = cli_bool(call, "prefix");
@@ -52,7 +56,7 @@ static int parse_range(struct cli_call *call, struct undelete *u)
             CLI_ERROR,
             "%s %s /registry/, where Kubernetes stores its objects. Writing there bypasses the API server's "
             "validation and admission, and controllers may delete the objects again. Recover them through "
-            "the API server instead, with --namespace: see docs/guides/restore.md. To "
+            "the API server instead, with --namespace or --resource: see docs/guides/deleted-objects.md. To "
             "write the keys anyway, add --force",
             u->range, bytes_has_prefix(key, registry) ? "is under" : "covers");
     }
@@ -68,7 +72,7 @@ static int parse_source(struct cli_call *call, struct undelete *u)
     }
     for (size_t i = 0; i < sizeof backup_flags / sizeof backup_flags[0] && *u->from == '\0'; i++) {
         const char *name = backup_flags[i].name;
-        bool for_objects = strcmp(name, "allow-incomplete") == 0 && cli_given(call, "namespace");
+        bool for_objects = strcmp(name, "allow-incomplete") == 0 && objects_requested(call);
         if (strcmp(name, "at") != 0 && strcmp(name, "revision") != 0 && !for_objects && cli_given(call, name)) {
             return cli_fail(CLI_BAD_ARGS, "--%s needs --from", name);
         }
@@ -131,7 +135,7 @@ static void print_simple(struct undelete *u, bool dry_run)
     if (lost > 0) {
         buffer_printf(&p->out, "%zu key%s will not expire, because the lease no longer exists.\n", lost, plural(lost));
     }
-    if (*u->from != '\0' && u->deleted_at == 0 && u->aim.revision == 0 && u->aim.time_s == 0) {
+    if (*u->from != '\0' && u->deleted_at == 0 && !undelete_has_aim(u)) {
         buffer_printf(&p->out, "These are the last values that the backup has. Any later changes are not included.\n");
     }
     if (u->earlier_deletion != 0 && u->end.len > 0) {
@@ -235,8 +239,8 @@ static int run(struct undelete *u)
 int verb_undelete(struct cli_call *call)
 {
     struct undelete u = {.arena = &call->arena};
-    const bool objects = cli_given(call, "namespace");
-    int status = objects ? namespace_parse(call, &u) : parse_range(call, &u);
+    const bool objects = objects_requested(call);
+    int status = objects ? objects_parse(call, &u) : parse_range(call, &u);
     status = status != CLI_OK ? status : parse_aim(call, &u.aim);
     status = status != CLI_OK ? status : parse_source(call, &u);
     status = status != CLI_OK ? status : session_open(&u.session, call);
@@ -244,7 +248,7 @@ int verb_undelete(struct cli_call *call)
         return status;
     }
     u.progress_ns = clock_monotonic_ns();
-    status = objects ? namespace_undelete(&u) : run(&u);
+    status = objects ? objects_undelete(&u) : run(&u);
     free(u.keys.items);
     return session_end(&u.session, status);
 }

@@ -18,16 +18,19 @@ struct replay {
     int64_t start, end; /* revisions, both included */
     int64_t compacted;  /* set if the server has compacted `start` */
     bool done;
+    undelete_deletion_visitor *visit;
+    void *arg;
 };
 
-static void take_deletion(struct undelete *u, const Mvccpb__KeyValue *kv)
+static void take_deletion(void *arg, struct bytes key, int64_t revision)
 {
-    if (kv->mod_revision != u->deleted_at) {
+    struct undelete *u = arg;
+    if (revision != u->deleted_at) {
         u->earlier_deletion = u->deleted_at;
-        u->deleted_at = kv->mod_revision;
+        u->deleted_at = revision;
         u->keys.count = 0;
     }
-    undelete_add(&u->keys, (struct undelete_key){.key = arena_copy(u->arena, bytes_of(kv->key.data, kv->key.len))});
+    undelete_add(&u->keys, (struct undelete_key){.key = arena_copy(u->arena, key)});
 }
 
 static int take_response(struct undelete *u, struct replay *replay, const Etcdserverpb__WatchResponse *response)
@@ -41,8 +44,9 @@ static int take_response(struct undelete *u, struct replay *replay, const Etcdse
         return cli_fail(CLI_ERROR, "cannot watch the history of %s: %s", u->range, response->cancel_reason);
     }
     for (size_t i = 0; i < response->n_events; i++) {
-        if (response->events[i]->kv->mod_revision <= replay->end) {
-            take_deletion(u, response->events[i]->kv);
+        const Mvccpb__KeyValue *kv = response->events[i]->kv;
+        if (kv->mod_revision <= replay->end) {
+            replay->visit(replay->arg, bytes_of(kv->key.data, kv->key.len), kv->mod_revision);
         }
     }
     bool is_progress = response->watch_id == -1 && !response->created;
@@ -83,8 +87,6 @@ static int replay_deletions(struct undelete *u, struct replay *replay)
     struct client_stream *stream = watch_deletions(u, replay->start);
     uint64_t heard_ns = clock_monotonic_ns();
     int status = CLI_OK;
-    u->deleted_at = u->earlier_deletion = 0;
-    u->keys.count = 0;
     for (bool created = false; status == CLI_OK && !replay->done;) {
         struct arena arena = {0};
         struct client_status ended;
@@ -110,6 +112,20 @@ static int replay_deletions(struct undelete *u, struct replay *replay)
     return status;
 }
 
+int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, undelete_deletion_visitor *visit,
+                             void *arg)
+{
+    while (start <= end) {
+        struct replay replay = {.start = start, .end = end, .visit = visit, .arg = arg};
+        int status = replay_deletions(u, &replay);
+        if (status != CLI_OK || replay.compacted == 0) {
+            return status;
+        }
+        start = replay.compacted + 1;
+    }
+    return CLI_OK;
+}
+
 static int fail_no_deletion(const struct undelete *u, int64_t compacted)
 {
     if (compacted <= 1) {
@@ -129,7 +145,12 @@ static int find_latest_deletion(struct undelete *u, int64_t current)
 {
     int64_t oldest = 1;
     for (int64_t window = 2 * (int64_t)WINDOW_REVISIONS;;) {
-        struct replay replay = {.start = current - oldest > window ? current - window : oldest, .end = current};
+        struct replay replay = {.start = current - oldest > window ? current - window : oldest,
+                                .end = current,
+                                .visit = take_deletion,
+                                .arg = u};
+        u->deleted_at = u->earlier_deletion = 0;
+        u->keys.count = 0;
         int status = replay_deletions(u, &replay);
         if (status != CLI_OK) {
             return status;
@@ -250,7 +271,7 @@ int undelete_find_revision(struct undelete *u)
         return cli_fail(CLI_ERROR, "--revision %" PRId64 " is in the future: the cluster is at revision %" PRId64,
                         u->aim.revision, current);
     }
-    if (u->aim.revision == 0 && u->aim.time_s == 0) {
+    if (!undelete_has_aim(u)) {
         return find_latest_deletion(u, current);
     }
     u->revision = u->aim.revision;
@@ -260,7 +281,7 @@ int undelete_find_revision(struct undelete *u)
 int undelete_find_in_history(struct undelete *u)
 {
     int status = undelete_find_revision(u);
-    if (status == CLI_OK && (u->aim.revision != 0 || u->aim.time_s != 0)) {
+    if (status == CLI_OK && undelete_has_aim(u)) {
         status = undelete_list(u);
     }
     status = status != CLI_OK ? status : undelete_mark_existing(u, &u->keys);

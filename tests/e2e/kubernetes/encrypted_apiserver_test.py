@@ -72,10 +72,11 @@ def run_recipe(plane, past, member, backups, moment):
         past() {{ {KUBECTL} --kubeconfig={past.path("kubeconfig")} "$@"; }}
         kubectl() {{ {KUBECTL} --kubeconfig={plane.path("kubeconfig")} "$@"; }}
         kedgectl() {{ {programs.KEDGECTL} --endpoints={member.endpoint} "$@"; }}
-    """ + re.sub(r"/backups --at \S+", f"{backups} --at {moment}", recipe)
-    done = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=False, env=programs.environment())
+    """ + re.sub(r"/backups --at \S+", f"{backups} --at {moment}", recipe) + ". ./restore.sh"
+    done = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=False, cwd=plane.folder,
+                          env=programs.environment())
     print(done.stdout, done.stderr)
-    expect("undelete names the Secret", "/registry/secrets/shop/password is encrypted" in done.stderr, done.stderr)
+    expect("undelete names the Secret", "/registry/secrets/shop/password exists again" in done.stderr, done.stderr)
 
 
 def test_the_recipe_for_secretbox_outlasts_the_garbage_collector(folder):

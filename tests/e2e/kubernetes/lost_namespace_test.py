@@ -54,7 +54,7 @@ def kubectl(plane, command):
 
 
 def bring_back(plane, place, moment):
-    """As docs/guides/restore.md has it."""
+    """Through a second API server, as in docs/reference/encrypted-objects.md."""
     opened = Member(program=programs.KEDGEUTL)
     opened.launch("open", place, f"--at={moment}", f"--listen={opened.endpoint}")
     past = ControlPlane(Cluster(members=[opened]))

@@ -1,5 +1,6 @@
-"""kedgectl undelete --namespace on stored objects of our own. lost_namespace_test.py runs it with Kubernetes."""
+"""kedgectl undelete --namespace and --resource on stored objects of our own. deleted_objects_test.py runs them with Kubernetes."""
 
+import subprocess
 
 import pytest
 
@@ -86,13 +87,13 @@ def test_objects_are_chosen_and_cleaned():
     store(m, "example.com/tenants/gone", custom("same-name-with-another-uid"))
     last = store(m, "minions/leaving", envelope("v1", "Node", metadata("leaving", "", DELETION_TIMESTAMP)))
     result = undelete(m, SHOP)
-    check_equal("the objects", names(result), ["shop", "top", "owned", "of-tenants", "of-shop", "hen", "egg"])
-    check_equal("the first three", documents(result.out)[:3], [
+    check_equal("the objects", names(result), ["shop", "hen", "egg", "grandchild", "child", "owned", "of-tenants", "of-shop", "top"])
+    check_equal("three of them", [documents(result.out)[i] for i in (0, 8, 5)], [
         {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}},
         {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "top", "namespace": "shop"}, "spec": {"n": 1}},
         {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "owned", "namespace": "shop"}, "data": {"k": "owned"}}])
     check_equal("only a living owner stays", owners(result), {"of-tenants": ["tenant"]})
-    check("2 that a controller creates again, 2 Events and Leases" in result.errors, result.errors)
+    check("0 that a controller creates again, 2 Events and Leases" in result.errors, result.errors)
     check_equal("from a backup", undelete(m, SHOP, backup).out, result.out)
     check_equal("nothing was written", archive.revision_of(m), last)
 
@@ -117,7 +118,7 @@ def test_objects_that_need_a_manual_step_are_named():
     delete_namespace(m, objects)
     warnings = [line for line in undelete(m, SHOP).errors.splitlines() if line.startswith("Warning")]
     named = [name for name in ("bound", "pending", "token", "default", "child", "grandchild") if any(f"/shop/{name}" in w for w in warnings)]
-    check_equal(f"the objects in {warnings}", named, ["bound", "token", "default", "child"])
+    check_equal(f"the objects in {warnings}", named, ["bound", "token", "default"])
 
 
 def test_the_point_in_time():
@@ -145,9 +146,11 @@ def test_the_point_in_time():
     refused(m, [SHOP, before, "--revision=999"], "999")
 
     store(m, "namespaces/shop", namespace())
-    check_equal("after it was created again", names(undelete(m, SHOP)), ["shop", "a", "b"])
-    refused(m, [SHOP, snapshot(m, "again")], "created again", f"--revision {last}")
+    check_equal("after it was created again", names(undelete(m, SHOP)), ["a", "b"])
+    again = snapshot(m, "again")
+    check_equal("and from a backup", names(undelete(m, SHOP, again)), ["a", "b"])
     delete(m, b"/registry/namespaces/shop")
+    refused(m, [SHOP, again], "created again", f"--revision {last}")
     check_equal("the latest deletion", names(undelete(m, SHOP)), ["shop"])
 
 
@@ -174,7 +177,8 @@ def test_objects_that_cannot_be_decoded_are_listed():
     check_equal("the objects", (names(result, 1), owners(result)), (["shop", "child", "newer-status"], {}))
     for text in ("shop/encrypted is encrypted", "shop/newer has a field", "lacks 2 objects", "--allow-incomplete"):
         check(text in result.errors, f"wanted {text!r}: {result.errors}")
-    check_equal("allowed", names(undelete(m, SHOP, "--allow-incomplete"), 1), ["shop", "newer", "newer-status"])
+    check_equal("allowed", names(undelete(m, SHOP, "--allow-incomplete"), 1), ["shop", "child", "newer", "newer-status"])
+    check_equal("no script without the Secret", names(undelete(m, SHOP, "--script"), 1), [])
 
     for args, text in ((["--namespace="], "lowercase"), (["--namespace=a/b"], "lowercase"), ([SHOP, "key"], "not both"),
                        ([SHOP, "--prefix"], "not both"), ([SHOP, "--dry-run"], "only prints"), ([SHOP, "--force"], "only prints"),
@@ -184,3 +188,52 @@ def test_objects_that_cannot_be_decoded_are_listed():
         process = programs.begin(programs.KEDGECTL, f"--endpoints={m.endpoint}", "undelete", SHOP, stdout=full)
     result = programs.ended(process)
     check(result.status == 1 and "cannot write" in result.errors, result)
+
+
+def test_one_object_or_one_resource_is_selected():
+    crd = "apiextensions.k8s.io/customresourcedefinitions/widgets.example.com"
+    spec = {"names": {"kind": "Widget", "shortNames": ["wg"]}}
+    objects = {"example.com/widgets/shop/top": custom("top", "shop"), "configmaps/shop/child": config_map("child", owner("top")),
+               "example.com/widgets/depot/top": custom("other", "depot"), crd: custom("crd", spec=spec),
+               "configmaps/shop/alone": config_map("alone")}
+    m = server()
+    last = fill(m, objects | {"example.org/widgets/kept": custom("kept")})
+    before = snapshot(m, "before")
+    store(m, crd, custom("crd", spec=spec, metadata={"deletionTimestamp": "2026-01-01T00:00:00Z"}))
+    for key in objects:
+        delete(m, f"/registry/{key}".encode())
+    after = snapshot(m, "after")
+    for source in ([], [before], [after]):
+        for resource in ("wg", "crd/widgets.example.com"):
+            check_equal(f"{resource} {source}", names(undelete(m, f"--resource={resource}", *source)), ["crd", "child", "top", "other"])
+        check_equal("one with its dependents", names(undelete(m, SHOP, "--resource=wg/top", *source)), ["crd", "child", "top"])
+        refused(m, ["--resource=wg/top", *source], "--namespace shop", "--namespace depot")
+    check_equal("one alone", names(undelete(m, "--resource=cm/alone")), ["alone"])
+    check_equal("a series", names(undelete(m, "--resource=cm", f"--revision={last}")), ["child", "alone"])
+    for resource, text in (("widgets", "widgets.example.org"), ("gadgets", "found no objects"), ("cm/none", "no deletion"),
+                           ("cm", "several deletions"), ("cm/", "TYPE/NAME"), ("cm,wg", "TYPE/NAME"), ("", "TYPE/NAME")):
+        refused(m, [f"--resource={resource}"], text)
+    refused(m, ["--resource=widgets.example.org", f"--revision={last}"], "was not deleted")
+    refused(m, [SHOP, "--resource=crd"], "cluster-scoped")
+    refused(m, ["key", "--script"], "for Kubernetes objects")
+
+
+def test_a_job_that_finished_after_the_chosen_revision_is_skipped():
+    m = server()
+    chosen = fill(m, {"jobs/shop/j": custom("j", "shop")})
+    store(m, "jobs/shop/j", custom("j", "shop", status={"conditions": [{"type": "Complete", "status": "True"}]}))
+    delete_namespace(m, ["jobs/shop/j"])
+    for source in ([], [snapshot(m, "after")]):
+        check_equal(f"with {source}", names(undelete(m, SHOP, f"--revision={chosen}", *source)), ["shop"])
+    refused(m, ["--resource=job/j"], "finished work")
+
+
+def test_the_script_stops_at_the_first_stage_that_fails():
+    m = server()
+    fill(m, {"configmaps/shop/a": config_map("a")})
+    for finish, calls in ((False, ["get"]), (True, ["create", "get"])):
+        delete_namespace(m, [], finish)
+        script = 'kubectl() { echo "called $1" >&2; return 1; }\n' + undelete(m, SHOP, "--script").out
+        done = subprocess.run(["sh"], input=script, capture_output=True, text=True, check=False)
+        check_equal(done.stderr, [line.split()[1] for line in done.stderr.splitlines() if line.startswith("called")], calls)
+        check(done.returncode == 1 and "incomplete" in done.stderr, done)

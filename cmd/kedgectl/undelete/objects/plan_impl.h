@@ -1,0 +1,56 @@
+/* What the files of a plan share. */
+#ifndef CMD_KEDGECTL_UNDELETE_OBJECTS_PLAN_IMPL_H
+#define CMD_KEDGECTL_UNDELETE_OBJECTS_PLAN_IMPL_H
+
+#include "cmd/kedgectl/undelete/objects/plan.h"
+
+/* --- plan.c ------------------------------------------------------------------------------------------------------- */
+
+/* Returns false if the set had the text already. */
+bool plan_remember(struct plan *p, struct keymap *set, struct bytes text);
+/* These return NULL if there is none. */
+struct plan_object *plan_find(const struct plan *p, struct object_id id);
+struct plan_object *plan_owner(const struct plan *p, const struct json_tree *reference);
+struct plan_object *plan_service_of(const struct plan *p, const struct plan_object *endpoints);
+const struct json_tree *plan_controller_reference(const struct plan_object *o);
+
+bool plan_is_container(struct object_id id);
+/* Whether the user asked for this very object. */
+bool plan_is_named(const struct plan *p, const struct plan_object *o);
+/* Whether it exists now, and neither it nor its Namespace or CRD is being deleted. */
+bool plan_stays(const struct plan *p, const struct plan_object *o);
+/* Whether both trees exist and are equal. */
+bool plan_same(struct arena *arena, const struct json_tree *a, const struct json_tree *b);
+
+void plan_note(struct plan *p, struct plan_note note);
+#define PLAN_WARN(p, o, ...)                                                                                           \
+    plan_note(p, (struct plan_note){.object = (o), .text = arena_printf((p)->arena, __VA_ARGS__)})
+/* Shell words: one that expands to a field of the live object, and a tree as quoted JSON. */
+const char *plan_shell_field(const struct plan *p, struct object_id id, const char *path);
+const char *plan_shell_json(const struct plan *p, const struct json_tree *tree);
+
+/* --- the rules ---------------------------------------------------------------------------------------------------- */
+
+/* plan_work.c: these may change the outcome from PLAN_CREATE. */
+void plan_job(struct plan *p, struct plan_object *o);
+void plan_pod(struct plan *p, struct plan_object *o);
+void plan_custom(struct plan *p, struct plan_object *o);
+
+/* plan_volumes.c */
+struct object_id plan_volume_of(const struct plan_object *claim);
+void plan_claim(struct plan *p, struct plan_object *o); /* also for one that exists */
+void plan_volume(struct plan *p, struct plan_object *o);
+
+/* plan_kinds.c */
+void plan_reserve_addresses(struct plan *p, const struct plan_object *service);
+void plan_service(struct plan *p, struct plan_object *o);
+void plan_secret(struct plan *p, struct plan_object *o);
+void plan_definition(struct plan *p, struct plan_object *o);
+/* Returns false if this is no default ServiceAccount, or one that somebody has set up since. */
+bool plan_default_account(struct plan *p, struct plan_object *o);
+
+/* plan_owners.c */
+int plan_depth(const struct plan *p, const struct plan_object *o);
+void plan_owners(struct plan *p, struct plan_object *o);
+
+#endif

@@ -1,0 +1,11 @@
+/* Finds what the user means in a source: the resource, the object, and the revision before its deletion. */
+#ifndef CMD_KEDGECTL_UNDELETE_OBJECTS_TARGET_H
+#define CMD_KEDGECTL_UNDELETE_OBJECTS_TARGET_H
+
+#include "cmd/kedgectl/undelete/objects/source.h"
+
+/* Turns *selection from what was typed into a pattern for keys, and sets u->revision. An empty resource means the whole
+ * namespace. Returns CLI_OK, or prints an error and returns an exit status. */
+int target_find(const struct object_source *s, struct object_id *selection);
+
+#endif

@@ -1,0 +1,259 @@
+/* The rules of docs/reference/undelete-rules.md. JSON is written with single quotes here. */
+#include "cmd/kedgectl/undelete/objects/plan.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+/* cmocka wants the four above first */
+#include <cmocka.h>
+
+#define OWNER(uid) ",'ownerReferences':[{'uid':'" uid "','controller':true}]"
+#define CONDITION(type) ",'status':{'conditions':[{'type':'" type "','status':'True'}]}"
+#define POD(phase) ",'spec':{'restartPolicy':'Never','nodeName':'n'},'status':{'phase':'" phase "'}"
+#define VOLUME(policy, claim)                                                                                          \
+    ",'spec':{'persistentVolumeReclaimPolicy':'" policy "','claimRef':{'namespace':'shop','name':'" claim              \
+    "','uid':'old'}}"
+#define TERMINATING ",'deletionTimestamp':'t'"
+
+static struct arena arena;
+static struct plan plan;
+static const char *output; /* the order, the warnings and the script */
+
+static const char *requote(const char *text, char from, char to)
+{
+    char *copy = arena_printf(&arena, "%s", text);
+    for (char *c = strchr(copy, from); c != NULL; c = strchr(c, from)) {
+        *c = to;
+    }
+    return copy;
+}
+
+static struct json_tree *tree(const char *uid, const char *metadata, const char *rest)
+{
+    const char *text = arena_printf(&arena, "{'metadata':{'uid':'%s'%s}%s}", uid, metadata, rest);
+    struct json_tree *parsed = json_tree_parse(&arena, bytes_str(requote(text, '\'', '"')), JSON_TREE_MAX_DEPTH);
+    assert_non_null(parsed);
+    return parsed;
+}
+
+static void start(const char *resource, const char *name)
+{
+    plan_free(&plan);
+    arena_free(&arena);
+    plan_init(&plan, &arena, (struct object_id){bytes_str(resource), bytes_str(""), bytes_str(name)});
+}
+
+/* The object's UID is its name. */
+static struct plan_object *add(const char *path, const char *metadata, const char *rest)
+{
+    const char *name = strrchr(path, '/') + 1;
+    struct plan_object o = {.key = bytes_str(arena_printf(&arena, "/registry/%s", path)),
+                            .past = tree(name, metadata, rest),
+                            .last = tree(name, metadata, rest)};
+    assert_true(resource_parse_key(o.key, &o.id));
+    return plan_add(&plan, o);
+}
+
+static void set_live(struct plan_object *o, const char *uid, const char *metadata, const char *rest)
+{
+    o->live = tree(uid, metadata, rest);
+    o->exists = true;
+    o->untouched = bytes_equal(o->uid, bytes_str(uid));
+}
+
+static void decide(void)
+{
+    struct buffer out = {0};
+    plan_select(&plan);
+    plan_decide(&plan);
+    buffer_printf(&out, "order:");
+    for (size_t i = 0; i < plan.counts[PLAN_CREATE]; i++) {
+        buffer_printf(&out, " %s", resource_word(&arena, plan.order[i]->id.name));
+    }
+    buffer_printf(&out, ".\n");
+    for (const struct plan_note *n = plan.notes; n != NULL; n = n->next) {
+        buffer_printf(&out, "%s %s\n", resource_word(&arena, n->object->id.name), n->text != NULL ? n->text : "");
+    }
+    plan_print(&out, &plan, true);
+    output = requote(arena_printf(&arena, "%.*s", (int)out.len, out.data), '"', '\'');
+    buffer_free(&out);
+}
+
+static void expect(bool present, const char *text)
+{
+    if ((strstr(output, text) != NULL) != present) {
+        fail_msg("%s \"%s\" in %s", present ? "missing" : "unexpected", text, output);
+    }
+}
+
+static void test_state_precedes_its_owners_and_only_lossless_objects_are_skipped(void **state)
+{
+    (void)state;
+    start("namespaces", "shop");
+    add("resourcequotas/shop/quota", "", "");
+    add("a.io/dbs/shop/db", "", ",'status':{'ready':true}");
+    add("a.io/users/shop/user", OWNER("db"), "");
+    add("deployments/shop/web", OWNER("db"), "");
+    add("replicasets/shop/rs", OWNER("web"), "");
+    add("pods/shop/pod", OWNER("rs"), "");
+    add("secrets/shop/password", OWNER("db"), "");
+    add("configmaps/shop/kube-root-ca.crt", "", "");
+    add("secrets/other/unrelated", "", "");
+    add("namespaces/shop", "", "");
+    decide();
+    expect(true, "order: shop password rs web user db quota.");
+    expect(true, "db loses its status");
+    expect(true, "kubectl patch secrets/password");
+    expect(false, "'uid':'db'");
+}
+
+static void test_finished_work_does_not_run_again(void **state)
+{
+    static const struct {
+        const char *key, *then, *last, *wanted;
+    } cases[] = {
+        {"jobs/shop/x", CONDITION("Complete"), NULL, "order:."},
+        {"jobs/shop/x", CONDITION("Failed"), NULL, "order:."},
+        {"jobs/shop/x", "", CONDITION("SuccessCriteriaMet"), "order:.\nx finished after"},
+        {"jobs/shop/x", ",'spec':{}", CONDITION("Failed"), "'suspend':true"},
+        {"jobs/shop/x", ",'spec':{}", ",'status':{'succeeded':2}", "'suspend':true"},
+        {"jobs/shop/x", ",'spec':{}", NULL, "'suspend':true"},
+        {"jobs/shop/x", ",'spec':{'selector':{},'template':{'metadata':{'labels':{'controller-uid':'x'}}}}", "",
+         "'spec':{'template':{'metadata':{'labels':{}}}}"},
+        {"jobs/shop/x", ",'spec':{'selector':{},'manualSelector':true}", "", "{'selector':{},'manualSelector':true}"},
+        {"pods/shop/x", POD("Succeeded"), NULL, "order:."},
+        {"pods/shop/x", POD("Running"), POD("Failed"), "order:."},
+        {"pods/shop/x", POD("Running"), NULL, "order:.\nx may have finished"},
+        {"pods/shop/x", POD("Running"), POD("Running"), "'spec':{'restartPolicy':'Never'}"},
+        {"a.io/runs/shop/x", "", ",'status':{'finishedAt':'t'}", "pass --resource runs.a.io/x --namespace shop"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        start("namespaces", "shop");
+        add(cases[i].key, "", cases[i].then)->last = cases[i].last != NULL ? tree("x", "", cases[i].last) : NULL;
+        decide();
+        expect(true, cases[i].wanted);
+    }
+    start("cronjobs", "cron");
+    add("cronjobs/shop/cron", "", ",'spec':{'concurrencyPolicy':'Forbid'}");
+    add("jobs/shop/running", OWNER("cron"), "");
+    add("jobs/shop/uncounted", OWNER("cron"), "");
+    add("pods/shop/pod", OWNER("uncounted"), POD("Succeeded"));
+    decide();
+    expect(true, "running could overlap");
+    expect(true, "uncounted had completed some");
+}
+
+static void test_a_claim_gets_its_own_volume_or_none(void **state)
+{
+    static const struct {
+        const char *then, *now, *wanted;
+        bool patched;
+    } cases[] = {
+        {VOLUME("Retain", "c"), VOLUME("Retain", "c"), "'op':'test','path':'/spec/claimRef/uid','value':'old'", true},
+        {VOLUME("Delete", "c"), VOLUME("Delete", "c"), "about to be erased", true},
+        {VOLUME("Retain", "c"), VOLUME("Retain", "other"), "now belongs to persistentvolumeclaims/other", false},
+        {VOLUME("Retain", "c"), "", "It may be empty", false},
+        {VOLUME("Retain", "c"), NULL, "'claimRef':{'namespace':'shop','name':'c'}", false},
+        {VOLUME("Delete", "c"), NULL, "order: c.\nc stays Pending, because its volume v was deleted", false},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        start("namespaces", "shop");
+        add("persistentvolumeclaims/shop/c", ",'annotations':{'pv.kubernetes.io/bind-completed':'yes'}",
+            ",'spec':{'volumeName':'v'}");
+        struct plan_object *volume = add("persistentvolumes/v", "", cases[i].then);
+        if (cases[i].now != NULL) {
+            set_live(volume, "v", "", cases[i].now);
+        }
+        decide();
+        expect(true, cases[i].wanted);
+        expect(true, "'annotations':{}},'spec':{'volumeName':'v'}");
+        expect(cases[i].patched, "kubectl patch");
+    }
+}
+
+static void test_what_was_created_since_stays_and_is_named(void **state)
+{
+    (void)state;
+    start("namespaces", "shop");
+    set_live(add("secrets/shop/password", "", ",'data':{'p':'a'}"), "new", "", ",'data':{'p':'b'}");
+    set_live(add("secrets/shop/same", "", ",'data':{'p':'a'}"), "new", "", ",'data':{'p':'a'}");
+    set_live(add("persistentvolumeclaims/shop/c", "", ",'spec':{'volumeName':'v'}"), "new", "", "");
+    set_live(add("serviceaccounts/shop/default", "", ",'imagePullSecrets':[1]"), "new", "", ",'imagePullSecrets':[2]");
+    set_live(add("configmaps/shop/leaving", "", ""), "leaving", TERMINATING, "");
+    decide();
+    expect(true, "order: leaving.");
+    expect(true, "Waiting for the deletion of configmaps/leaving");
+    expect(true, "password exists again with other content");
+    expect(true, "c exists again, but without its old volume v");
+    expect(false, "same");
+    expect(false, "kubectl apply");
+}
+
+static void test_a_service_keeps_its_free_addresses_and_manual_endpoints(void **state)
+{
+    (void)state;
+    start("namespaces", "shop");
+    add("services/specs/shop/a", "",
+        ",'spec':{'clusterIP':'::1','clusterIPs':['::1'],'ports':[{'nodePort':1},{'nodePort':2}]}");
+    add("services/specs/shop/b", "", ",'spec':{'clusterIPs':['None'],'selector':{'k':'v'}}");
+    add("services/endpoints/shop/a", "", "");
+    add("services/endpoints/shop/b", "", "");
+    set_live(add("services/specs/other/c", "", ""), "c", "",
+             ",'spec':{'clusterIPs':['::1','None'],'ports':[{'nodePort':1}]}");
+    decide();
+    expect(true, "order: a a b.");
+    expect(true, "'spec':{'ports':[{},{'nodePort':2}]}");
+    expect(true, "['None']");
+}
+
+static void test_a_definition_returns_in_the_served_version(void **state)
+{
+    (void)state;
+    start("a.io/dbs", "");
+    add("a.io/dbs/db", "", "");
+    add(RESOURCE_CRDS "/dbs.a.io", "",
+        ",'apiVersion':'apiextensions.k8s.io/v1beta1','spec':{'version':'v1','versions':[{},{}],'validation':1,"
+        "'additionalPrinterColumns':[{'JSONPath':2}],'conversion':{'webhookClientConfig':3}}");
+    decide();
+    expect(true, "order: dbs.a.io db.");
+    expect(true, "/v1','spec':{'versions':[{'schema':1,'additionalPrinterColumns':[{'jsonPath':2}]},{'schema':1,");
+    expect(true, "'conversion':{'webhook':{'clientConfig':3}}}");
+}
+
+static void test_resources_have_kubectls_names(void **state)
+{
+    static const char *const cases[][3] = {
+        /* the resource, a name for it, and a name of something else */
+        {"deployments", "Deployment.v1.apps", "deployments.batch"},
+        {"minions", "node", "minions"},
+        {"ingress", "ingresses", "in"},
+        {"networkpolicies", "networkpolicy", "."},
+        {RESOURCE_SERVICES, "svc.v1.", "services.a.io"},
+        {"a.io/services", "service.a.io", "services.v1."},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct bytes resource = bytes_str(cases[i][0]);
+        if (!resource_has_name(resource, NULL, bytes_str(cases[i][1])) ||
+            resource_has_name(resource, NULL, bytes_str(cases[i][2]))) {
+            fail_msg("%s must match %s, and not %s", cases[i][0], cases[i][1], cases[i][2]);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_state_precedes_its_owners_and_only_lossless_objects_are_skipped),
+        cmocka_unit_test(test_finished_work_does_not_run_again),
+        cmocka_unit_test(test_a_claim_gets_its_own_volume_or_none),
+        cmocka_unit_test(test_what_was_created_since_stays_and_is_named),
+        cmocka_unit_test(test_a_service_keeps_its_free_addresses_and_manual_endpoints),
+        cmocka_unit_test(test_a_definition_returns_in_the_served_version),
+        cmocka_unit_test(test_resources_have_kubectls_names),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
