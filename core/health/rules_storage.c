@@ -4,12 +4,13 @@
 #include "base/text/human.h"
 #include "core/health/flood.h"
 #include "kv/rpc.pb-c.h"
+#include "kv/usage/traffic.h"
 #include <inttypes.h>
 #include <string.h>
 
 #define AT_QUOTA_PERCENT 90 /* from here on, the next write may be refused */
 
-#define SEE_NO_SPACE "kedgectl top shows what uses the space; see \"No space\" in docs/guides/troubleshooting.md"
+#define NO_SPACE_GUIDE "see \"No space\" in docs/guides/troubleshooting.md"
 
 /* The members for which the alarm is active; NULL if it is not. An alarm outlives the removal of its member. */
 static const char *alarmed_members(const struct cluster_view *view, int32_t type, struct member_set *members)
@@ -284,8 +285,8 @@ static const char *heaviest_prefix(const struct cluster_view *view)
     return view_prefix(view, &named, "One key prefix");
 }
 
-/* A sentence to append, or "". Like heaviest_prefix, it takes another member's word if it must. */
-static const char *largest_prefix(const struct cluster_view *view, const struct member_view *preferred)
+/* May be NULL. Like heaviest_prefix, it takes another member's word if it must. */
+static const Kedgepb__LargestGroup *largest_group(const struct cluster_view *view, const struct member_view *preferred)
 {
     const Kedgepb__LargestGroup *group = NULL;
     view_each(member, view)
@@ -295,6 +296,27 @@ static const char *largest_prefix(const struct cluster_view *view, const struct 
             group = space->largest;
         }
     }
+    return group;
+}
+
+/* Advises the top command that has a row for the largest group, which may be a parent of the default groups. */
+static const char *top_advice(const struct cluster_view *view, const struct member_view *preferred)
+{
+    const Kedgepb__LargestGroup *group = largest_group(view, preferred);
+    bool is_parent = false, one_segment = false;
+    if (group != NULL && !group->direct) {
+        const struct bytes name = bytes_of(group->name.data, group->name.len);
+        traffic_group(name, 0, 0, &is_parent);
+        traffic_group(name, 0, 2, &one_segment);
+    }
+    const char *flag = one_segment ? " --depth=1" : is_parent ? " --depth=2" : "";
+    return view_printf(view, "kedgectl top%s shows what uses the space", flag);
+}
+
+/* A sentence to append, or "". */
+static const char *largest_prefix(const struct cluster_view *view, const struct member_view *preferred)
+{
+    const Kedgepb__LargestGroup *group = largest_group(view, preferred);
     if (group == NULL) {
         return "";
     }
@@ -305,21 +327,26 @@ static const char *largest_prefix(const struct cluster_view *view, const struct 
 }
 
 /* Deleting keys is the last resort. Freeing a quarter of a full database ends both the alarm and the warning. */
-static const char *space_advice(const Kedgepb__Vitals *vitals)
+static const char *space_remedy(const Kedgepb__Vitals *vitals)
 {
     const Kedgepb__Space *space = vitals->space;
     if (space == NULL) {
-        return SEE_NO_SPACE;
+        return "";
     }
     /* The history's share of the space in use, which includes the overhead of each record. */
     const double stored = (double)space->live_bytes + (double)space->history_bytes;
     const double history = stored > 0 ? (double)vitals->in_use * (double)space->history_bytes / stored : 0;
     const double unused = (double)vitals->size - (double)vitals->in_use;
     if (history + unused < (double)vitals->size / 4) {
-        return "delete keys and then compact, or raise --quota-backend-bytes; " SEE_NO_SPACE;
+        return "delete keys and then compact, or raise --quota-backend-bytes; ";
     }
-    return history >= unused ? "run kedgectl compact to discard old revisions; " SEE_NO_SPACE
-                             : "run kedgectl defrag on the member to release its free pages; " SEE_NO_SPACE;
+    return history >= unused ? "run kedgectl compact to discard old revisions; "
+                             : "run kedgectl defrag on the member to release its free pages; ";
+}
+
+static const char *space_advice(const struct cluster_view *view, const struct member_view *member)
+{
+    return view_printf(view, "%s%s; " NO_SPACE_GUIDE, space_remedy(member->vitals), top_advice(view, member));
 }
 
 static void report_flood(struct report *report, struct member_set members)
@@ -356,7 +383,7 @@ static void check_quota(struct report *report)
                        view_printf(view, "The database of %s is close to its quota: %.0f%% used.%s", member->name,
                                    100 * (double)member->vitals->size / (double)member->vitals->quota,
                                    largest_prefix(view, member)),
-                       space_advice(member->vitals));
+                       space_advice(view, member));
     } else if (growing.count > 0) {
         const Kedgepb__Growth *growth = growing.members[0]->vitals->growth;
         report_finding(
@@ -364,7 +391,7 @@ static void check_quota(struct report *report)
             view_printf(view, "The database of %s grows by %.1f MB per hour: the quota will be reached in %s.%s",
                         growing.members[0]->name, (double)growth->bytes_per_hour / 1e6,
                         view_duration(view, (int64_t)growth->full_in_s), largest_prefix(view, growing.members[0])),
-            "kedgectl top shows what uses the space; check that the history is compacted");
+            view_printf(view, "%s; check that the history is compacted", top_advice(view, growing.members[0])));
     }
 }
 
@@ -426,7 +453,7 @@ void check_space(struct report *report)
         report_finding(report, FINDING_NOSPACE_ALARM, at_quota,
                        view_printf(view, "Writes are rejected: the database of %s has reached its quota.%s",
                                    at_quota.members[0]->name, largest_prefix(view, at_quota.members[0])),
-                       space_advice(at_quota.members[0]->vitals));
+                       space_advice(view, at_quota.members[0]));
     } else {
         report_finding(report, FINDING_NOSPACE_ALARM, alarmed,
                        view_printf(view, "Writes are rejected: the NOSPACE alarm is active for %s.", names),

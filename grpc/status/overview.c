@@ -5,6 +5,7 @@
 #include "base/text/human.h"
 #include "base/text/terminal.h"
 #include "core/health/diagnosis.h"
+#include "grpc/status/backup_witness.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -188,9 +189,10 @@ static const char *number(struct paper *p, double value)
     return human_number(&p->arena, value);
 }
 
-static double pace_ms(const Kedgepb__Pace *pace)
+static const char *latency(struct paper *p, const Kedgepb__Pace *pace)
 {
-    return (double)pace->waiting_ms > pace->ms && pace->waiting_ms >= 1000 ? (double)pace->waiting_ms : pace->ms;
+    double ms = (double)pace->waiting_ms > pace->ms && pace->waiting_ms >= 1000 ? (double)pace->waiting_ms : pace->ms;
+    return ms > 0 || pace->per_s > 0 ? number(p, ms) : "-";
 }
 
 static const char *pace(struct paper *p, const Kedgepb__Pace *pace)
@@ -198,9 +200,8 @@ static const char *pace(struct paper *p, const Kedgepb__Pace *pace)
     if (pace == NULL) {
         return "";
     }
-    double ms = pace_ms(pace);
-    return pace->normal_ms > 0 ? arena_printf(&p->arena, "%s (%s)", number(p, ms), number(p, pace->normal_ms))
-                               : number(p, ms);
+    const char *ms = latency(p, pace);
+    return pace->normal_ms > 0 ? arena_printf(&p->arena, "%s (%s)", ms, number(p, pace->normal_ms)) : ms;
 }
 
 const char *overview_role(const Kedgepb__MemberOverview *m, uint64_t leader)
@@ -290,7 +291,7 @@ static void print_members_briefly(struct paper *p, const Kedgepb__Overview *o)
         cells[5] = commit == NULL ? program : arena_printf(&p->arena, "%.*s", (int)(commit - program), program);
         if (vitals != NULL && vitals->id != 0) {
             cells[2] = lag_of(p, o, vitals);
-            cells[3] = vitals->syncs == NULL ? "" : number(p, pace_ms(vitals->syncs));
+            cells[3] = vitals->syncs == NULL ? "" : latency(p, vitals->syncs);
             cells[4] = human_bytes(&p->arena, vitals->size);
         }
     }
@@ -320,10 +321,14 @@ static void print_backups(struct paper *p, const Kedgepb__Overview *o)
         if (backups != NULL) {
             const char **cells = row(p);
             cells[0] = name_of(o->members[i]);
-            cells[1] = time_or(p, backups->last_success, "-");
-            cells[2] = time_or(p, backups->last_verified, "-");
+            const Kedgepb__MemberOverview *witness = backup_witness(o, o->members[i]);
+            cells[1] = time_or(p, witness->said->backups->last_success, "-");
+            cells[2] = time_or(p, witness->said->backups->last_verified, "-");
             cells[3] = archive_of(p, backups);
             cells[4] = arena_printf(&p->arena, "%s%s", backups->destination, backups->encrypted ? " (encrypted)" : "");
+            if (witness != o->members[i]) { /* the same path may be on another disk */
+                cells[4] = arena_printf(&p->arena, "%s (as seen by %s)", cells[4], name_of(witness));
+            }
         }
     }
     end_table(p, "Backups");

@@ -6,8 +6,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define ASKED 1000 /* groups to request: the busiest need not be the largest */
+#define HISTORY_NOTES 5
+#define HISTORY_NOTE_BYTES 1000000
 
 /* --- rows --------------------------------------------------------------------------------------------------------- */
 
@@ -47,6 +50,27 @@ static struct view view_of(struct arena *arena, const struct top_answer *now, co
     view.all = (struct row){r->all, top_usage_writes(now, before, NULL), top_usage_reads(now, before, NULL)};
     qsort_r(view.rows, view.count, sizeof *view.rows, compare_rows, &order);
     return view;
+}
+
+static int compare_live_bytes(const void *a, const void *b)
+{
+    const Kedgepb__UsageGroup *x = ((const struct row *)a)->group, *y = ((const struct row *)b)->group;
+    return x->bytes != y->bytes
+               ? (x->bytes < y->bytes ? 1 : -1)
+               : bytes_compare(bytes_of(x->name.data, x->name.len), bytes_of(y->name.data, y->name.len));
+}
+
+/* The groups that have live keys, by the size of those. */
+static struct view live_view(struct arena *arena, const struct view *view)
+{
+    struct view live = {.rows = arena_alloc(arena, (view->count + 1) * sizeof(struct row))};
+    for (size_t i = 0; i < view->count; i++) {
+        if (view->rows[i].group->keys > 0) {
+            live.rows[live.count++] = view->rows[i];
+        }
+    }
+    qsort(live.rows, live.count, sizeof *live.rows, compare_live_bytes);
+    return live;
 }
 
 /* --- print -------------------------------------------------------------------------------------------------------- */
@@ -105,6 +129,30 @@ static void print_view(const struct top_screen *screen, const struct view *view)
     }
 }
 
+/* Scripts rely on these columns and on the order of the rows, so large histories get lines of their own. */
+static void print_for_scripts(const struct top_screen *screen, const struct view *view, bool by_bytes)
+{
+    struct buffer *out = screen->out;
+    struct arena *arena = screen->arena;
+    const struct view table = by_bytes ? live_view(arena, view) : *view;
+    top_headings(screen, "     KEYS      SIZE  WRITES/S WRITTEN/S   READS/S    READ/S  KEYS THAT BEGIN WITH");
+    for (size_t i = 0; i < table.count; i++) {
+        const struct row *row = &table.rows[i];
+        buffer_printf(out, "%9" PRIu64 " %9s", row->group->keys, human_bytes(arena, row->group->bytes));
+        print_rate(out, arena, &row->writes, 9, true);
+        print_rate(out, arena, &row->reads, 9, true);
+        buffer_printf(out, "  ");
+        print_name(out, arena, row->group, SIZE_MAX);
+    }
+    for (size_t i = 0; by_bytes && i < view->count && i < HISTORY_NOTES; i++) {
+        const Kedgepb__UsageGroup *group = view->rows[i].group;
+        if (group->history_bytes >= HISTORY_NOTE_BYTES) {
+            buffer_printf(out, "# history: %s under ", human_bytes(arena, group->history_bytes));
+            print_name(out, arena, group, SIZE_MAX);
+        }
+    }
+}
+
 /* --- the views ---------------------------------------------------------------------------------------------------- */
 
 static const char *ask(struct top *top, struct top_answer *answer)
@@ -137,7 +185,11 @@ static void print(const struct top *top, const struct top_answer *now, const str
             human_bytes(screen->arena, view.all.group->bytes), history_text(screen->arena, view.all.group, "unknown"),
             rate_text(screen->arena, &view.all.writes), rate_text(screen->arena, &view.all.reads), top->page->by);
     }
-    print_view(screen, &view);
+    if (isatty(STDOUT_FILENO)) {
+        print_view(screen, &view);
+    } else {
+        print_for_scripts(screen, &view, top->page == top_groups);
+    }
     const uint64_t groups = ((const Kedgepb__UsageResponse *)now->message)->group_count;
     if (screen->lines == SIZE_MAX && groups > view.count) {
         fprintf(stderr, "Only %zu of %" PRIu64 " groups are shown; give a prefix to see others\n", view.count, groups);

@@ -145,5 +145,7 @@ void section_watches(struct page *p)
              human_bytes(p->arena, w->waiting_bytes));
     }
     html_table_end(p);
+    html(p, "<p class=\"muted\">Behind is the number of watchers that are catching up. Queued counts the events in "
+            "memory, without those that are still to be read from the history.</p>");
     html(p, "</section>");
 }

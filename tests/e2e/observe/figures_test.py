@@ -253,3 +253,24 @@ def test_figures_across_a_snapshot_a_compaction_and_a_restore():
         check_top(load, restored.endpoint, readers=1)
     check_equal("writes since the restore", totals(restored)["all"]["writes"], len(load.times))
     check_sizes(restored)
+
+
+@pytest.mark.slow
+def test_rejected_writes_have_no_rate_and_no_latency():
+    member = Member("--quota-backend-bytes=1").start()
+
+    def reject_and_look():
+        check(programs.ctl(member, "put", "a", "b").status != 0, "the put succeeded")
+        return re.search(r" -( \(\S+\))? +0 +\S+ kB of 1 B", programs.ctl(member, "status").out)
+
+    wait_for("ten seconds of rejected writes", reject_and_look, 30)
+
+
+def test_the_watch_figures_say_what_they_count(member):
+    check("still to be read from the history" in said(member, "top", "--help"), "the help")
+    with Stubs(member) as stubs:
+        stream = stubs.watch.Watch(iter([pb.WatchRequest(create_request=pb.WatchCreateRequest(key=KEY))]), timeout=60)
+        next(stream)
+        request = urllib.request.Request(f"http://{member.endpoint}/status", headers={"Accept": "text/html"})
+        with urllib.request.urlopen(request, timeout=60) as page:
+            check(b"Behind is the number of watchers" in page.read(), "the console")

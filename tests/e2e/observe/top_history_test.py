@@ -10,6 +10,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness import programs
+from harness.clients.terminal import Terminal
 from harness.cluster import Cluster, Stubs
 from harness.member import Member
 from harness.programs import said
@@ -101,5 +102,32 @@ def test_the_finding_names_the_prefix_whose_history_fills_the_quota():
     wait_for("the finding", lambda: "Keys under /r/configmaps/ hold the most: 400 kB live and 13 MB" in member.get("/status"))
     out = programs.ctl(member, "status").out
     check("Keys under /r/configmaps/" in out and "Next: run kedgectl compact" in out, out)
-    first = said(member, "top").splitlines()[1].split()
-    check_equal("top's first row", first[:3] + first[-3:], ["1", "400", "kB", "13", "MB", "/r/configmaps/"])
+    check_equal("top in a pipe", said(member, "top").splitlines()[1:], [
+        "        2    800 kB         0       0 B         0       0 B  /r/secrets/",
+        "        1    400 kB         0       0 B         0       0 B  /r/configmaps/",
+        "# history: 13 MB under /r/configmaps/"])
+    top = Terminal(programs.KEDGECTL, f"--endpoints={member.endpoint}", "top", "--once", env=programs.environment(TERM="vt100"))
+    wait_for("the column on a terminal", lambda: "13 MB  /r/configmaps/" in top.read())
+
+
+@pytest.mark.parametrize(("pattern", "parent", "depth"), [("/jobs/{}/data", "/jobs/", 1), ("/r/a.io/{}/data", "/r/a.io/", 2)])
+def test_the_finding_names_the_parent_of_small_siblings(pattern, parent, depth):
+    member = Member("--quota-backend-bytes=16000000").start()
+    with Stubs(member) as stubs:
+        for key in ["/r/pods/a"] * 10 + [pattern.format(i) for i in range(25)]:
+            stubs.put(key.encode(), b"v" * 400000)
+    wait_for("the finding", lambda: f"Keys under {parent} hold the most: 10 MB live" in member.get("/status"))
+    out = programs.ctl(member, "status").out
+    check(f"kedgectl top --depth={depth} shows" in out, out)
+    check_equal("top's first row", said(member, "top", f"--depth={depth}").splitlines()[1].split()[-1], parent)
+
+
+def test_the_finding_names_no_prefix_with_a_small_share():
+    member = Member("--quota-backend-bytes=16000000").start()
+    with Stubs(member) as stubs:
+        for key in ["/r/pods/a"] * 9 + [f"/u{i}/a" for i in range(26)]:
+            stubs.put(key.encode(), b"v" * 400000)
+        wait_for("over a quarter", lambda: "Keys under /r/pods/ hold the most" in member.get("/status"))
+        stubs.put(b"/last/a", b"v" * 800000)
+    wait_for("under a quarter", lambda: "hold the most" not in member.get("/status"))
+    check("quota" in programs.ctl(member, "status").out, "the finding is gone")

@@ -89,6 +89,27 @@ static void test_programs_backups_and_certificates_are_printed(void **state)
     arena_free(&arena);
 }
 
+static void test_outdated_backups_and_empty_latencies_are_not_printed(void **state)
+{
+    (void)state;
+    struct arena arena = {0};
+    struct buffer out = {0};
+    Kedgepb__Overview *o = overview_with(&arena, 3, 1);
+    for (int64_t i = 0; i < 3; i++) {
+        Kedgepb__Backups *backups = o->members[i]->said->backups = vitals_new(&arena, Backups, backups);
+        backups->destination = arena_printf(&arena, "%s", i < 2 ? "/shared" : "/other");
+        backups->last_success = 60 * (i + 1);
+    }
+    o->members[0]->said->writes = vitals_new(&arena, Pace, pace);
+    o->members[0]->said->writes->normal_ms = 1.5;
+    overview_text(o, &out);
+    const char *text = take_text(&arena, &out);
+    assert_non_null(
+        strstr(text, "m1      1970-01-01T00:02:00Z  -              off          /shared (as seen by m2)\n"));
+    assert_non_null(strstr(text, "  - (1.5)"));
+    arena_free(&arena);
+}
+
 static void test_many_findings_leave_room_for_the_members(void **state)
 {
     (void)state;
@@ -108,6 +129,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_finding_and_note_is_printed),
         cmocka_unit_test(test_programs_backups_and_certificates_are_printed),
+        cmocka_unit_test(test_outdated_backups_and_empty_latencies_are_not_printed),
         cmocka_unit_test(test_many_findings_leave_room_for_the_members),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
