@@ -78,10 +78,10 @@ int undelete_load_values(struct undelete *u);
 /* Sets u->revision from the server's history: to u->aim, or else to the revision before the range's latest deletion. */
 int undelete_find_revision(struct undelete *u);
 /* Visits the range's deletions from revision `start` to `end`, oldest first, as far as the server still has their values.
- * The key is valid during the call. */
+ * The key is valid during the call. Sets *compacted if a compaction has removed `start`. */
 typedef void undelete_deletion_visitor(void *arg, struct bytes key, int64_t revision);
 int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, undelete_deletion_visitor *visit,
-                             void *arg);
+                             void *arg, int64_t *compacted);
 /* Both set u->keys and the revisions. */
 int undelete_find_in_history(struct undelete *u);
 int undelete_find_in_backup(struct undelete *u);

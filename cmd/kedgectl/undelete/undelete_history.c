@@ -113,7 +113,7 @@ static int replay_deletions(struct undelete *u, struct replay *replay)
 }
 
 int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, undelete_deletion_visitor *visit,
-                             void *arg)
+                             void *arg, int64_t *compacted)
 {
     while (start <= end) {
         struct replay replay = {.start = start, .end = end, .visit = visit, .arg = arg};
@@ -121,6 +121,7 @@ int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, und
         if (status != CLI_OK || replay.compacted == 0) {
             return status;
         }
+        *compacted = replay.compacted;
         start = replay.compacted + 1;
     }
     return CLI_OK;

@@ -153,7 +153,9 @@ def test_deleted_objects_come_back_whole(folder):
     before = {ns: fill(site, ns) for ns in ("shop", "depot")}
     moment = archive.next_second()
     site.shell("kubectl delete namespace shop depot --wait=false")
-    site.shell(FROM_HISTORY + "sh restore.sh\n" + RUN)  # while the namespace terminates, and then once more
+    warnings = site.shell(FROM_HISTORY + "sh restore.sh\n" + RUN).stderr  # while the namespace terminates, and then once more
+    for resume in re.findall(r"has a Pod that still exists.*\n(.*)", warnings):
+        site.shell(resume)
     site.shell("kubectl wait --for=delete namespace/depot --timeout=2m")
     gone = time.time()
     wait("the archive has the deletion", lambda: metric(site.member, "kedge_backup_log_timestamp_seconds") >= gone)
@@ -179,3 +181,20 @@ def test_deleted_objects_come_back_whole(folder):
     wait("the Pods and volumes are back", lambda: all(site.is_bound(ns) and len(site.pods(ns)) == 6 for ns in before), 120)
     for ns, objects in before.items():
         check_restored(site, ns, objects)
+
+
+def test_a_late_script_stops_before_the_workloads(folder):
+    site = Site(folder)
+    site.create("default", thing("v1", "ConfigMap", "parent"))
+    uid = site.plane.get("/api/v1/namespaces/default/configmaps/parent")["metadata"]["uid"]
+    owned = {"ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": "parent", "uid": uid}]}
+    site.create("default", thing("v1", "Secret", "theirs", owned, stringData={"p": "old"}), thing("v1", "Secret", "ours", owned),
+                workload("Deployment", "web") | {"metadata": {"name": "web"} | owned})
+    write = "kedgectl undelete --resource cm/parent --encryption-provider-config enc.yaml --script >restore.sh\n"
+    site.shell("kubectl delete cm/parent --cascade=foreground; kubectl wait --for=delete secret/theirs secret/ours deploy/web\n" + write)
+    stopped = site.shell("kubectl create secret generic theirs --from-literal p=new; ! sh restore.sh 2>&1").stdout
+    check("other data: Secret/default/theirs\n" in stopped, stopped)
+    check_equal("the workloads", site.items("default", "deployments", "apis/apps/v1"), [])
+    site.shell(write + RUN)
+    secrets = [s["metadata"] for s in site.items("default", "secrets")]
+    check_equal("the owned Secrets", [(s["name"], s.get("annotations")) for s in secrets if "ownerReferences" in s], [("ours", None)])

@@ -160,7 +160,7 @@ def test_a_compacted_revision_is_not_replaced_by_a_later_one():
     fill(m, objects)
     compact(m, delete_namespace(m, objects))
     refused(m, [SHOP], "compacted", "--from", "--at")
-    refused(m, [SHOP, snapshot(m, "compacted")], "before its deletion", "--at")
+    refused(m, [SHOP, snapshot(m, "compacted")], "the newest state", "before its deletion", "--at")
 
 
 def test_objects_that_cannot_be_decoded_are_listed():
@@ -237,3 +237,55 @@ def test_the_script_stops_at_the_first_stage_that_fails():
         done = subprocess.run(["sh"], input=script, capture_output=True, text=True, check=False)
         check_equal(done.stderr, [line.split()[1] for line in done.stderr.splitlines() if line.startswith("called")], calls)
         check(done.returncode == 1 and "incomplete" in done.stderr, done)
+
+
+def test_a_pod_that_outlived_its_job_suspends_it():
+    m = server()
+    chosen = fill(m, {"jobs/shop/j": custom("j", "shop", spec={})})
+    store(m, "pods/shop/p", envelope("v1", "Pod", metadata("p", "shop", owner("j"))))
+    delete(m, b"/registry/jobs/shop/j")
+    result = undelete(m, "--resource=job/j")
+    check("a Pod that still exists" in result.errors, result)
+    store(m, "pods/shop/p", envelope("v1", "Pod", metadata("p", "shop", owner("j")), (3, message((1, "Succeeded")))))
+    delete(m, b"/registry/pods/shop/p")
+    for args in ([], [f"--revision={chosen}"], [snapshot(m, "after")]):
+        check_equal(f"with {args}", documents(undelete(m, "--resource=job/j", *args).out)[0]["spec"], {"suspend": True})
+
+
+def test_earlier_deletions_are_named_with_their_revisions():
+    m = server()
+    whole = fill(m, {"configmaps/shop/a": config_map("a"), "pods/shop/p": envelope("v1", "Pod", metadata("p", "shop", owner("a")))})
+    delete(m, b"/registry/configmaps/shop/a")
+    delete(m, b"/registry/pods/shop/p")
+    first = delete_namespace(m, [])
+    for source in ([], [snapshot(m, "after")]):
+        check_equal("the warnings", undelete(m, SHOP, *source).errors.splitlines()[:-1], [
+            f"Warning: /registry/configmaps/shop/a was deleted earlier, and is left out. To include it, pass --revision {whole}"])
+    check_equal("with that revision", names(undelete(m, SHOP, f"--revision={whole}")), ["shop", "a"])
+    fill(m, {})
+    delete_namespace(m, [])
+    errors = undelete(m, SHOP).errors
+    check(f"instead, pass --revision {first - 1}\n" in errors and "shop/a" not in errors, errors)
+    compact(m, first)
+    result = undelete(m, SHOP)
+    check(names(result) == ["shop"] and "instead, pass --from" in result.errors, result)
+
+
+def test_the_script_checks_the_cluster_when_it_runs():
+    objects = {"persistentvolumeclaims/shop/c": envelope("v1", "PersistentVolumeClaim", metadata("c", "shop"), (2, message((3, "v")))),
+               "configmaps/shop/a": config_map("a", owner("tenant")), "configmaps/shop/b": config_map("b", owner("web")),
+               "deployments/shop/web": custom("web", "shop")}
+    m = server()
+    fill(m, objects | {"example.com/tenants/tenant": custom("tenant"), "persistentvolumes/v": custom("v")})
+    delete_namespace(m, objects)
+    script = undelete(m, SHOP, "--script").out
+    uid = documents(custom("tenant"))[0]["metadata"]["uid"]
+    for change, error in (("", ""), ("*tenants*) echo new;;", "deleted or replaced"), ("*volumeName*) echo w;;", "without its old volume"),
+                          ("*claimRef*) echo PersistentVolume/depot/c/;;", "another claim"), ("*claimRef*) ;;", "volume is gone"),
+                          ("get*go-template*) echo a new;;", "other data: a\n")):
+        # Every object exists already, and none has the script's mark.
+        kubectl = f"""kubectl() {{ case "$*" in {change} *tenants*) echo {uid};; *volumeName*) echo v;; *go-template*) echo a old;;
+            *claimRef*) echo PersistentVolume/shop/c/;; create*) cat; false;; patch*) echo patched;; esac; }}\n"""
+        done = subprocess.run(["sh"], input=kubectl + script, capture_output=True, text=True, check=False)
+        check_equal(f"the status and the workload of {done}", (done.returncode, '"web"' in done.stdout), (1, False) if error else (0, True))
+        check(error in done.stderr and ("write a new script" in done.stderr) == bool(error) and "patched" not in done.stdout, done)

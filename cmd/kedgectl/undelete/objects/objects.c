@@ -65,6 +65,11 @@ static bool is_needed(const struct plan *p, const struct source_key *k)
     return plan_needs(p, k->id);
 }
 
+static bool is_witness(const struct plan *p, const struct source_key *k)
+{
+    return plan_may_run_job(p, k->id);
+}
+
 static int add_objects(struct object_source *s, struct plan *p,
                        bool (*wanted)(const struct plan *p, const struct source_key *k))
 {
@@ -98,7 +103,7 @@ static int read_last(const struct object_source *s, struct plan_object *o)
     struct source_version last = o->untouched ? k->live : (struct source_version){0};
     int status = k->last_deletion > s->u->revision ? source_get(s, k, k->last_deletion - 1, &last) : CLI_OK;
     /* A later object of the same name says nothing about how this one ended. */
-    o->last = last.created == o->created ? source_decode(s, k, last).tree : NULL;
+    o->last = last.created == o->created || o->created == 0 ? source_decode(s, k, last).tree : NULL;
     return status;
 }
 
@@ -107,8 +112,9 @@ static int make_plan(struct object_source *s, struct plan *p)
     int status = source_list(s);
     status = status != CLI_OK ? status : add_objects(s, p, is_candidate);
     plan_select(p);
+    status = status != CLI_OK ? status : add_objects(s, p, is_witness);
     for (struct plan_object *o = p->objects; o != NULL && status == CLI_OK; o = o->next) {
-        status = plan_needs_last(o) ? read_last(s, o) : CLI_OK;
+        status = plan_needs_last(p, o) ? read_last(s, o) : CLI_OK;
     }
     plan_list_needs(p);
     status = status != CLI_OK ? status : add_objects(s, p, is_needed);
@@ -139,17 +145,17 @@ static int check_plan(const struct undelete *u, const struct plan *p)
 
 /* --- the report --------------------------------------------------------------------------------------------------- */
 
-static void print_notes(const struct plan *p, bool script)
+static void print_notes(const struct plan *p)
 {
     for (const struct plan_note *note = p->notes; note != NULL; note = note->next) {
         if (note->command == NULL) {
             kubernetes_warn(note->object->key, note->text);
-        } else if (note->text != NULL && !script) {
+        } else if (note->text != NULL && !p->script) {
             kubernetes_warn(note->object->key,
                             arena_printf(p->arena, "%s. Use --script, or run:\n  %s", note->text, note->command));
         }
     }
-    if (p->orphans > 0 && !script) {
+    if (p->orphans > 0 && !p->script) {
         fprintf(stderr,
                 "Warning: without --script, owned objects (%zu) lose their ownerReferences, and an operator may not "
                 "adopt them\n",
@@ -193,9 +199,9 @@ static int fail_unreadable(const struct plan *p, bool withheld)
 static int print_plan(const struct object_source *s, const struct plan *p)
 {
     struct undelete *u = s->u;
-    const bool script = cli_bool(u->session.call, "script"), unreadable = p->counts[PLAN_UNREADABLE] > 0;
-    print_notes(p, script);
-    if (script && unreadable && !p->allow_incomplete) { /* an operator would replace a missing Secret */
+    const bool unreadable = p->counts[PLAN_UNREADABLE] > 0;
+    print_notes(p);
+    if (p->script && unreadable && !p->allow_incomplete) { /* an operator would replace a missing Secret */
         return fail_unreadable(p, true);
     }
     if (!unreadable && p->counts[PLAN_CREATE] + p->counts[PLAN_EXISTS] == 0) {
@@ -207,7 +213,7 @@ static int print_plan(const struct object_source *s, const struct plan *p)
                                                      : "a controller creates such objects",
                         u->revision);
     }
-    plan_print(&u->session.printer.out, p, script);
+    plan_print(&u->session.printer.out, p);
     printer_flush(&u->session.printer);
     if (ferror(stdout)) {
         return cli_fail(CLI_ERROR, "cannot write the objects to standard output");
@@ -229,9 +235,11 @@ int objects_undelete(struct undelete *u)
     status = status != CLI_OK ? status : target_find(&source, &selection);
     plan_init(&plan, u->arena, selection);
     plan.offline = source.offline;
+    plan.script = cli_bool(u->session.call, "script");
     plan.allow_incomplete = cli_bool(u->session.call, "allow-incomplete");
     status = status != CLI_OK ? status : make_plan(&source, &plan);
     status = status != CLI_OK ? status : check_plan(u, &plan);
+    status = status != CLI_OK || undelete_has_aim(u) ? status : target_warn_earlier(&source, &plan);
     status = status != CLI_OK ? status : print_plan(&source, &plan);
     plan_free(&plan);
     source_close(&source);

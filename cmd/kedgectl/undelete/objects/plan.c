@@ -10,7 +10,8 @@ void plan_init(struct plan *p, struct arena *arena, struct object_id selection)
     keymap_init(&p->by_key, 0);
     keymap_init(&p->by_uid, 0);
     keymap_init(&p->needed_names, 0);
-    keymap_init(&p->live_uids, 0);
+    keymap_init(&p->by_live_uid, 0);
+    keymap_init(&p->job_namespaces, 0);
     keymap_init(&p->taken_addresses, 0);
     keymap_init(&p->warned_resources, 0);
 }
@@ -20,7 +21,8 @@ void plan_free(struct plan *p)
     keymap_free(&p->by_key);
     keymap_free(&p->by_uid);
     keymap_free(&p->needed_names);
-    keymap_free(&p->live_uids);
+    keymap_free(&p->by_live_uid);
+    keymap_free(&p->job_namespaces);
     keymap_free(&p->taken_addresses);
     keymap_free(&p->warned_resources);
 }
@@ -62,6 +64,25 @@ struct plan_object *plan_find(const struct plan *p, struct object_id id)
 struct plan_object *plan_owner(const struct plan *p, const struct json_tree *reference)
 {
     struct keymap_node *node = keymap_find(&p->by_uid, json_tree_get_string(reference, "uid"));
+    return node == NULL ? NULL : container_of(node, struct plan_object, by_uid);
+}
+
+struct plan_object *plan_survivor(const struct plan *p, struct bytes uid)
+{
+    struct keymap_node *node = keymap_find(&p->by_live_uid, uid);
+    return node == NULL ? NULL : container_of(node, struct plan_object, by_live_uid);
+}
+
+struct plan_object *plan_job_of(const struct plan *p, const struct json_tree *pod)
+{
+    /* An orphaned Pod has only the label. */
+    struct keymap_node *node = keymap_find(&p->by_uid, json_tree_text(pod, "metadata.labels.controller-uid"));
+    for (const struct json_tree *r = json_tree_first(pod, "metadata.ownerReferences"); r != NULL; r = r->next) {
+        struct plan_object *owner = plan_owner(p, r);
+        if (owner != NULL && resource_is(owner->id, "jobs")) {
+            return owner;
+        }
+    }
     return node == NULL ? NULL : container_of(node, struct plan_object, by_uid);
 }
 
@@ -122,6 +143,14 @@ void plan_note(struct plan *p, struct plan_note note)
     *copy = note;
     *(p->notes == NULL ? &p->notes : &p->last_note->next) = copy;
     p->last_note = copy;
+}
+
+void plan_check(struct plan *p, const struct plan_object *o, enum plan_stage stage, const char *condition,
+                const char *problem)
+{
+    const char *command =
+        arena_printf(p->arena, "stop %s %s", resource_arguments(p->arena, o->id), shell_quote(p->arena, problem));
+    plan_note(p, (struct plan_note){.object = o, .command = command, .unless = condition, .stage = stage});
 }
 
 const char *plan_shell_field(const struct plan *p, struct object_id id, const char *path)

@@ -1,8 +1,8 @@
 /* Decides which deleted Kubernetes objects return, in what form and order, and which other steps they need. A plan does
  * no I/O. docs/reference/undelete-rules.md lists its rules.
  *
- * Add the objects that may have been deleted with the selection, and call plan_select. Then add those that plan_needs
- * asks for, and call plan_decide. Everything but the maps is in the arena. */
+ * Add the objects that may have been deleted with the selection, and call plan_select. Then add those that
+ * plan_may_run_job and plan_needs ask for, and call plan_decide. Everything but the maps is in the arena. */
 #ifndef CMD_KEDGECTL_UNDELETE_OBJECTS_PLAN_H
 #define CMD_KEDGECTL_UNDELETE_OBJECTS_PLAN_H
 
@@ -13,6 +13,7 @@
 enum plan_stage {
     STAGE_RETAIN,
     STAGE_WAIT,
+    STAGE_CHECK,
     STAGE_CONTAINERS, /* Namespaces and CRDs */
     STAGE_ACCOUNTS,   /* and volumes */
     STAGE_STATE,
@@ -52,9 +53,11 @@ struct plan_object {
     int depth;          /* the length of its chain of owners */
     bool selected;      /* as opposed to a Namespace, CRD or volume that a selected object needs */
     bool pod_succeeded; /* it controls a Pod that has */
+    bool pod_unsettled; /* or one that may yet, or whose end is not known */
+    bool checked;       /* a script makes sure that it still exists */
     bool made_by_step;  /* a script need not create it */
     struct plan_object *next;
-    struct keymap_node by_key, by_uid;
+    struct keymap_node by_key, by_uid, by_live_uid;
 };
 
 /* A warning, a step, or both. All texts are safe for a terminal. */
@@ -72,6 +75,7 @@ struct plan {
     struct object_id selection; /* a pattern for resource_matches */
     bool offline;               /* nothing is known about the live cluster */
     bool allow_incomplete;      /* create objects without their unknown fields */
+    bool script;
 
     struct plan_object *objects, *last_object;
     struct plan_note *notes, *last_note;
@@ -80,8 +84,8 @@ struct plan {
     size_t orphans;                      /* objects that only a script returns to their owners */
     const struct plan_object *truncated; /* a Namespace or CRD that was already being emptied at the revision */
 
-    struct keymap by_key, by_uid;
-    struct keymap needed_names, live_uids, taken_addresses, warned_resources; /* sets */
+    struct keymap by_key, by_uid, by_live_uid;
+    struct keymap needed_names, job_namespaces, taken_addresses, warned_resources; /* sets */
     bool needs_services;
 };
 
@@ -92,14 +96,16 @@ struct plan_object *plan_add(struct plan *p, struct plan_object object);
 /* Whether the key alone shows that the object belongs to the selection. */
 bool plan_covers(const struct plan *p, struct object_id id);
 void plan_select(struct plan *p);
-bool plan_needs_last(const struct plan_object *o);
+/* Whether it could be a Pod of a selected Job. */
+bool plan_may_run_job(const struct plan *p, struct object_id id);
+bool plan_needs_last(const struct plan *p, const struct plan_object *o);
 /* Call it once `last` is set, and before plan_needs. */
 void plan_list_needs(struct plan *p);
 bool plan_needs(const struct plan *p, struct object_id id);
 void plan_decide(struct plan *p);
 
 /* Appends the objects as lines of JSON, or a shell script that creates them and takes the steps. */
-void plan_print(struct buffer *out, const struct plan *p, bool script);
+void plan_print(struct buffer *out, const struct plan *p);
 
 /* True if the object has a deletionTimestamp. */
 bool plan_is_terminating(const struct json_tree *object);

@@ -189,13 +189,13 @@ static void decide_with_needs(struct plan *p, struct plan_object *o)
 
 static void gather_facts(struct plan *p, struct plan_object *o)
 {
-    struct plan_object *controller = plan_owner(p, plan_controller_reference(o));
+    const struct bytes uid = json_tree_text(o->live, "metadata.uid");
     o->depth = plan_depth(p, o);
-    if (controller != NULL && resource_is(o->id, "pods") && json_tree_is(o->past, "status.phase", "Succeeded")) {
-        controller->pod_succeeded = true;
+    if (resource_is(o->id, "pods")) {
+        plan_observe_pod(p, o);
     }
-    if (plan_stays(p, o)) {
-        plan_remember(p, &p->live_uids, json_tree_text(o->live, "metadata.uid"));
+    if (plan_stays(p, o) && uid.len > 0 && plan_survivor(p, uid) == NULL) {
+        keymap_insert(&p->by_live_uid, &o->by_live_uid, uid);
     }
     if (resource_is(o->id, RESOURCE_SERVICES) && plan_stays(p, o)) {
         plan_reserve_addresses(p, o);
@@ -241,6 +241,8 @@ void plan_decide(struct plan *p)
             plan_owners(p, o);
             remove_assigned_fields(o->past);
             p->order[p->counts[PLAN_CREATE]] = o;
+        } else if (o->outcome == PLAN_EXISTS && plan_awaits_owners(o)) {
+            plan_owners(p, o);
         }
         p->counts[o->outcome]++;
     }

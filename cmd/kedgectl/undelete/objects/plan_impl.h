@@ -11,6 +11,8 @@ bool plan_remember(struct plan *p, struct keymap *set, struct bytes text);
 /* These return NULL if there is none. */
 struct plan_object *plan_find(const struct plan *p, struct object_id id);
 struct plan_object *plan_owner(const struct plan *p, const struct json_tree *reference);
+struct plan_object *plan_survivor(const struct plan *p, struct bytes uid);
+struct plan_object *plan_job_of(const struct plan *p, const struct json_tree *pod);
 struct plan_object *plan_service_of(const struct plan *p, const struct plan_object *endpoints);
 const struct json_tree *plan_controller_reference(const struct plan_object *o);
 
@@ -25,13 +27,18 @@ bool plan_same(struct arena *arena, const struct json_tree *a, const struct json
 void plan_note(struct plan *p, struct plan_note note);
 #define PLAN_WARN(p, o, ...)                                                                                           \
     plan_note(p, (struct plan_note){.object = (o), .text = arena_printf((p)->arena, __VA_ARGS__)})
+/* A script may run long after it was written. This step stops it unless the shell condition holds. */
+void plan_check(struct plan *p, const struct plan_object *o, enum plan_stage stage, const char *condition,
+                const char *problem);
 /* Shell words: one that expands to a field of the live object, and a tree as quoted JSON. */
 const char *plan_shell_field(const struct plan *p, struct object_id id, const char *path);
 const char *plan_shell_json(const struct plan *p, const struct json_tree *tree);
 
 /* --- the rules ---------------------------------------------------------------------------------------------------- */
 
-/* plan_work.c: these may change the outcome from PLAN_CREATE. */
+/* plan_work.c */
+void plan_observe_pod(const struct plan *p, const struct plan_object *pod);
+/* These may change the outcome from PLAN_CREATE. */
 void plan_job(struct plan *p, struct plan_object *o);
 void plan_pod(struct plan *p, struct plan_object *o);
 void plan_custom(struct plan *p, struct plan_object *o);
@@ -51,6 +58,8 @@ bool plan_default_account(struct plan *p, struct plan_object *o);
 
 /* plan_owners.c */
 int plan_depth(const struct plan *p, const struct plan_object *o);
+/* Whether an earlier script created it, and stopped before it set the owners. */
+bool plan_awaits_owners(const struct plan_object *o);
 void plan_owners(struct plan *p, struct plan_object *o);
 
 #endif

@@ -2,6 +2,9 @@
  * not exist. So only references to surviving owners stay, and a script adds the others once their UIDs are known. */
 #include "cmd/kedgectl/undelete/objects/plan_impl.h"
 
+/* An annotation with the old UID. It tells a restored object from somebody else's, which must not get an owner. */
+#define MARK "kedge-undelete"
+
 enum { MAX_DEPTH = 32 }; /* a longer chain of owners is taken for a cycle */
 
 int plan_depth(const struct plan *p, const struct plan_object *o)
@@ -30,15 +33,46 @@ static void append_reference(const struct plan *p, struct buffer *out, const str
     buffer_printf(out, "'}'");
 }
 
+bool plan_awaits_owners(const struct plan_object *o)
+{
+    return o->uid.len > 0 && bytes_equal(json_tree_text(o->live, "metadata.annotations." MARK), o->uid);
+}
+
 static void add_adoption(struct plan *p, const struct plan_object *o, struct bytes references)
 {
+    struct json_tree *metadata = json_tree_get(o->past, "metadata");
+    const struct json_tree *uid = json_tree_new(p->arena, JSON_TREE_STRING, o->uid);
     struct plan_note step = {.object = o, .stage = STAGE_ADMISSION};
-    step.unless = arena_printf(p->arena, "[ -n %s ]", plan_shell_field(p, o->id, "metadata.ownerReferences"));
+    p->orphans++;
+    if (!p->script) {
+        return;
+    }
+    if (json_tree_first(metadata, "annotations") == NULL) {
+        json_tree_set(p->arena, metadata, "annotations", json_tree_new(p->arena, JSON_TREE_OBJECT, (struct bytes){0}));
+    }
+    json_tree_set(p->arena, json_tree_get(metadata, "annotations"), MARK, uid);
+    step.unless = arena_printf(p->arena, "[ %s != %s ]",
+                               plan_shell_field(p, o->id, "metadata.annotations." MARK "}{.metadata.ownerReferences"),
+                               resource_word(p->arena, o->uid));
+    /* The removal fails, and the whole patch with it, if the object was replaced in between. */
     step.command = arena_printf(
-        p->arena, "kubectl patch %s --type=merge -p '{\"metadata\":{\"ownerReferences\":['%.*s']}}' || failed=1",
+        p->arena,
+        "kubectl patch %s --type=json -p '[{\"op\":\"remove\",\"path\":\"/metadata/annotations/" MARK "\"},"
+        "{\"op\":\"add\",\"path\":\"/metadata/ownerReferences\",\"value\":['%.*s']}]' || failed=1",
         resource_arguments(p->arena, o->id), (int)references.len, references.data);
     plan_note(p, step);
-    p->orphans++;
+}
+
+static void check_survivor(struct plan *p, struct plan_object *owner)
+{
+    if (owner->checked) {
+        return;
+    }
+    const char *same = arena_printf(p->arena, "[ %s = %s ]",
+                                    plan_shell_field(p, owner->id, "metadata.uid}{.metadata.deletionTimestamp"),
+                                    resource_word(p->arena, json_tree_text(owner->live, "metadata.uid")));
+    plan_check(p, owner, STAGE_CHECK, same, "was deleted or replaced, so Kubernetes would delete what it owned");
+    owner->checked = true;
 }
 
 void plan_owners(struct plan *p, struct plan_object *o)
@@ -49,9 +83,11 @@ void plan_owners(struct plan *p, struct plan_object *o)
     bool lost = false;
     for (struct json_tree *r = json_tree_first(metadata, "ownerReferences"), *next; r != NULL; r = next) {
         const struct plan_object *owner = plan_owner(p, r);
+        struct plan_object *survivor = plan_survivor(p, json_tree_get_string(r, "uid"));
         next = r->next;
         const bool returns = owner != NULL && owner->outcome == PLAN_CREATE;
-        if (!returns && keymap_find(&p->live_uids, json_tree_get_string(r, "uid")) != NULL) {
+        if (!returns && survivor != NULL) {
+            check_survivor(p, survivor);
             json_tree_append(kept, (struct bytes){0}, r);
         } else if (returns || (owner != NULL && plan_stays(p, owner))) {
             append_reference(p, &renewed, r, owner);

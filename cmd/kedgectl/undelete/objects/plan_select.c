@@ -60,10 +60,23 @@ void plan_select(struct plan *p)
         }
     }
     select_unreadable(p);
+    for (const struct plan_object *o = p->objects; o != NULL; o = o->next) {
+        if (o->selected && resource_is(o->id, "jobs")) {
+            plan_remember(p, &p->job_namespaces, o->id.namespace);
+        }
+    }
 }
 
-bool plan_needs_last(const struct plan_object *o)
+bool plan_may_run_job(const struct plan *p, struct object_id id)
 {
+    return resource_is(id, "pods") && keymap_find(&p->job_namespaces, id.namespace) != NULL;
+}
+
+bool plan_needs_last(const struct plan *p, const struct plan_object *o)
+{
+    if (plan_may_run_job(p, o->id) && (o->past == NULL || plan_job_of(p, o->past) != NULL)) {
+        return true;
+    }
     return o->selected &&
            (resource_is(o->id, "jobs") || resource_is(o->id, "persistentvolumeclaims") ||
             resource_is_custom(o->id.resource) || (resource_is(o->id, "pods") && plan_controller_reference(o) == NULL));

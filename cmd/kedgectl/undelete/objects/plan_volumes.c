@@ -59,6 +59,19 @@ static void add_retention(struct plan *p, const struct plan_object *volume)
     plan_note(p, step);
 }
 
+/* The volume must exist, and be free, reserved for this claim or bound to it. */
+static void check_volume(struct plan *p, const struct plan_object *claim)
+{
+    const struct object_id volume = plan_volume_of(claim);
+    const char *holder = arena_printf(p->arena, "%s/%s", resource_word(p->arena, claim->id.namespace),
+                                      resource_word(p->arena, claim->id.name));
+    const char *available = arena_printf(
+        p->arena, "case %s in PersistentVolume/// | PersistentVolume/%s/ | PersistentVolume/%s/%s) ;; *) false ;; esac",
+        plan_shell_field(p, volume, "kind}/{.spec.claimRef.namespace}/{.spec.claimRef.name}/{.spec.claimRef.uid"),
+        holder, holder, plan_shell_field(p, claim->id, "metadata.uid"));
+    plan_check(p, claim, STAGE_STATE, available, "cannot bind, because its volume is gone or has another claim");
+}
+
 static void bind_to_live(struct plan *p, const struct plan_object *o, const struct plan_object *volume)
 {
     const struct json_tree *holder = json_tree_at(volume->live, "spec.claimRef");
@@ -72,9 +85,10 @@ static void bind_to_live(struct plan *p, const struct plan_object *o, const stru
                   name, resource_arguments(p->arena, holder_id));
         return;
     }
-    if (keymap_find(&p->live_uids, uid) != NULL) {
+    if (plan_survivor(p, uid) != NULL) {
         return; /* it is bound already */
     }
+    check_volume(p, o);
     if (holder == NULL || (volume->past != NULL && !volume->untouched)) {
         PLAN_WARN(p, o,
                   "binds to the volume %s, which was freed or created again since. It may be empty: check its data",
@@ -102,6 +116,10 @@ void plan_claim(struct plan *p, struct plan_object *o)
     }
     json_tree_set(p->arena, json_tree_get(o->past, "spec"), "volumeName",
                   json_tree_new(p->arena, JSON_TREE_STRING, id.name));
+    if (o->outcome == PLAN_CREATE) {
+        const char *same = arena_printf(p->arena, "[ %s = %s ]", plan_shell_field(p, o->id, "spec.volumeName"), name);
+        plan_check(p, o, STAGE_STATE, same, "exists again without its old volume");
+    }
     if (o->outcome == PLAN_EXISTS && !bytes_equal(json_tree_text(o->live, "spec.volumeName"), id.name)) {
         PLAN_WARN(p, o,
                   "exists again, but without its old volume %s. To go back to that, stop what uses the claim, delete "
@@ -110,9 +128,12 @@ void plan_claim(struct plan *p, struct plan_object *o)
     } else if (p->offline || (volume != NULL && volume->exists && volume->live == NULL)) {
         PLAN_WARN(p, o, "needs the volume %s, whose state is not known. Check that the claim becomes Bound", name);
         add_rebinding(p, o, o->uid);
+        check_volume(p, o);
     } else if (volume != NULL && plan_stays(p, volume)) {
         bind_to_live(p, o, volume);
-    } else if (volume == NULL || volume->outcome != PLAN_CREATE) {
+    } else if (volume != NULL && volume->outcome == PLAN_CREATE) {
+        check_volume(p, o);
+    } else {
         PLAN_WARN(p, o,
                   "stays Pending, because its volume %s was deleted. Restore the disk from a backup of your storage, "
                   "as a PersistentVolume of that name. For an empty volume, create the claim without spec.volumeName",

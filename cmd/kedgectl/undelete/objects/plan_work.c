@@ -47,6 +47,18 @@ static bool job_progressed(const struct json_tree *job)
            json_tree_first(job, "status.uncountedTerminatedPods.succeeded") != NULL;
 }
 
+/* A Job that is being deleted no longer counts its Pods, and they may outlive it. */
+void plan_observe_pod(const struct plan *p, const struct plan_object *pod)
+{
+    const struct json_tree *first = pod->past != NULL ? pod->past : pod->last != NULL ? pod->last : pod->live;
+    const struct json_tree *latest = pod->live != NULL ? pod->live : pod->last != NULL ? pod->last : pod->past;
+    struct plan_object *job = plan_job_of(p, first);
+    if (job != NULL) {
+        job->pod_succeeded |= json_tree_is(latest, "status.phase", "Succeeded");
+        job->pod_unsettled |= (pod->exists || pod->last == NULL) && !json_tree_is(latest, "status.phase", "Failed");
+    }
+}
+
 static const char *reason_to_suspend(const struct plan *p, const struct plan_object *o)
 {
     const struct plan_object *cron = plan_owner(p, plan_controller_reference(o));
@@ -55,6 +67,9 @@ static const char *reason_to_suspend(const struct plan *p, const struct plan_obj
     }
     if (o->last == NULL) {
         return "may have finished after the chosen revision";
+    }
+    if (o->pod_unsettled && !plan_stays(p, o)) {
+        return "has a Pod that still exists or may have finished";
     }
     if (job_failed(o->last)) {
         return "failed later, perhaps because its Pods were deleted";

@@ -37,7 +37,7 @@ static void take_deletion(void *source, struct bytes key, int64_t revision)
 {
     struct source_key *k = find_or_add(source, key);
     if (k != NULL) {
-        k->first_deletion = k->first_deletion != 0 ? k->first_deletion : revision;
+        k->previous_deletion = k->last_deletion;
         k->last_deletion = revision;
     }
 }
@@ -130,7 +130,8 @@ static int read_history(struct object_source *s)
     struct undelete *u = s->u;
     int status = undelete_has_aim(u) ? undelete_find_revision(u) : CLI_OK;
     s->end = s->now;
-    return status != CLI_OK ? status : undelete_visit_deletions(u, u->revision + 1, s->end, take_deletion, s);
+    return status != CLI_OK ? status
+                            : undelete_visit_deletions(u, u->revision + 1, s->end, take_deletion, s, &s->compacted);
 }
 
 /* --- a backup ----------------------------------------------------------------------------------------------------- */
@@ -225,9 +226,11 @@ int source_get(const struct object_source *s, const struct source_key *k, int64_
     if (s->is_backup) {
         return revision >= s->compacted
                    ? CLI_OK
-                   : cli_fail(CLI_ERROR,
-                              "%s does not have %s before its deletion: it covers revisions %" PRId64 " to %" PRId64,
-                              redact_url(u->arena, u->from), u->range, s->compacted, s->end);
+                   : cli_fail(
+                         CLI_ERROR,
+                         "the newest state in %s does not have %s before its deletion: it covers revisions %" PRId64
+                         " to %" PRId64 ". With --at, undelete also reads a destination's older backups",
+                         redact_url(u->arena, u->from), u->range, s->compacted, s->end);
     }
     Etcdserverpb__RangeResponse *response;
     const char *error = ask(u, k->key, revision, &response);

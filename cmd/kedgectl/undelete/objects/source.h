@@ -19,9 +19,9 @@ struct source_key {
     struct source_key *next;
     struct bytes key;
     struct object_id id;
-    int64_t first_deletion, last_deletion; /* in the source; 0 = none */
-    struct source_version *versions;       /* of a backup, newest first */
-    struct source_version past, live;      /* at u->revision, and now; values only after source_load */
+    int64_t previous_deletion, last_deletion; /* in the source; 0 = none */
+    struct source_version *versions;          /* of a backup, newest first */
+    struct source_version past, live;         /* at u->revision, and now; values only after source_load */
     bool wanted, loaded;
 };
 

@@ -6,6 +6,7 @@
 #include "cmd/kedgectl/undelete/objects/plan.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 /* Whether the key was deleted after the end of the backup, or the cluster cannot say. */
 static bool outlives_backup(const struct source_key *k)
@@ -101,17 +102,17 @@ static int find_namespace(const struct object_source *s, struct object_id *selec
 
 /* --- the revision ------------------------------------------------------------------------------------------------- */
 
-/* Moves *revision back for as long as the object has a deletionTimestamp. */
-static int skip_termination(const struct object_source *s, const struct source_key *k, int64_t *revision)
+/* Moves *revision back for as long as the object has a deletionTimestamp. For a mere `hint`, a version that is compacted or unreadable ends the search without an error. */
+static int skip_termination(const struct object_source *s, const struct source_key *k, bool hint, int64_t *revision)
 {
-    while (k != NULL) {
+    while (k != NULL && !(hint && *revision < s->compacted)) {
         struct source_version v;
         int status = source_get(s, k, *revision, &v);
         if (status != CLI_OK) {
             return status;
         }
         const struct kubernetes_object object = source_decode(s, k, v);
-        if (object.error != NULL) {
+        if (object.error != NULL && !hint) {
             return cli_fail(CLI_ERROR, "%s %s", resource_arguments(s->u->arena, k->id), object.error);
         }
         if (!plan_is_terminating(object.tree) || v.revision <= 1) {
@@ -122,24 +123,24 @@ static int skip_termination(const struct object_source *s, const struct source_k
     return CLI_OK;
 }
 
-static int rewind_deletion(const struct object_source *s, const struct source_key *k, int64_t *revision)
+static int rewind_deletion(const struct object_source *s, const struct source_key *k, bool hint, int64_t *revision)
 {
     const struct source_key *namespace = source_find(s, resource_namespace_of(k->id));
     const struct source_key *crd = source_find(s, resource_definition_of(s->u->arena, k->id));
-    int status = skip_termination(s, k, revision);
-    status = status != CLI_OK ? status : skip_termination(s, namespace, revision);
-    return status != CLI_OK ? status : skip_termination(s, crd, revision);
+    int status = skip_termination(s, k, hint, revision);
+    status = status != CLI_OK ? status : skip_termination(s, namespace, hint, revision);
+    return status != CLI_OK ? status : skip_termination(s, crd, hint, revision);
 }
 
 /* Sets *revision to the one before the object's latest deletion began, or to 0 if the source has none. */
 static int find_deletion(const struct object_source *s, const struct source_key *k, int64_t *revision)
 {
     *revision = s->end;
-    int status = skip_termination(s, k, revision);
+    int status = skip_termination(s, k, false, revision);
     if (*revision == s->end) {
         *revision = k != NULL && k->last_deletion != 0 ? k->last_deletion - 1 : 0;
     }
-    return status != CLI_OK || k == NULL || *revision == 0 ? status : rewind_deletion(s, k, revision);
+    return status != CLI_OK || k == NULL || *revision == 0 ? status : rewind_deletion(s, k, false, revision);
 }
 
 static int fail_no_deletion(const struct object_source *s)
@@ -153,8 +154,8 @@ static int fail_no_deletion(const struct object_source *s)
             u->range);
     }
     return cli_fail(CLI_ERROR,
-                    "%s does not have %s before its deletion in revisions %" PRId64 " to %" PRId64
-                    ". Check the name, or use an older snapshot",
+                    "the newest state in %s does not have %s before its deletion in revisions %" PRId64 " to %" PRId64
+                    ". Check the name. For an older state, pass --at or an older snapshot",
                     redact_url(u->arena, u->from), u->range, s->compacted, s->end);
 }
 
@@ -162,6 +163,17 @@ static void warn_end_of_backup(const struct undelete *u)
 {
     fprintf(stderr, "Warning: %s still exists at the end of %s. Any later changes are not included\n", u->range,
             redact_url(u->arena, u->from));
+}
+
+/* Sets *flags to those that undo the deletion of `k` at this revision. */
+static int flags_to_undo(const struct object_source *s, const struct source_key *k, int64_t deletion,
+                         const char **flags)
+{
+    int64_t revision = deletion - 1;
+    int status = rewind_deletion(s, k, true, &revision);
+    *flags = revision < s->compacted ? "--from with a backup, and --at with an earlier time"
+                                     : arena_printf(s->u->arena, "--revision %" PRId64, revision);
+    return status;
 }
 
 static int choose_for_object(const struct object_source *s, const struct source_key *k)
@@ -177,7 +189,7 @@ static int choose_for_object(const struct object_source *s, const struct source_
     if (u->revision == 0) {
         u->revision = s->end;
         warn_end_of_backup(u);
-        return rewind_deletion(s, k, &u->revision);
+        return rewind_deletion(s, k, false, &u->revision);
     }
     if (outlives_backup(k) && k->versions->created > u->revision) {
         return cli_fail(CLI_ERROR,
@@ -186,11 +198,14 @@ static int choose_for_object(const struct object_source *s, const struct source_
                         "  --revision %" PRId64 "  for its state at the end of the backup",
                         u->range, redact_url(u->arena, u->from), u->revision, s->end);
     }
-    if (k->first_deletion != 0 && k->first_deletion <= u->revision) {
-        fprintf(stderr, "Warning: %s was deleted more than once. To undo an earlier deletion instead, pass --at\n",
-                u->range);
+    const int64_t earlier = k->last_deletion <= u->revision ? k->last_deletion : k->previous_deletion;
+    if (earlier != 0) {
+        const char *flags;
+        status = flags_to_undo(s, k, earlier, &flags);
+        fprintf(stderr, "Warning: %s was deleted more than once. To undo the previous deletion instead, pass %s\n",
+                u->range, flags);
     }
-    return CLI_OK;
+    return status;
 }
 
 /* Nothing shows where a series of separate deletions began, so the user has to say. */
@@ -215,7 +230,7 @@ static int choose_for_resource(const struct object_source *s, struct object_id s
         return fail_no_deletion(s);
     }
     u->revision = last - 1;
-    status = rewind_deletion(s, latest, &u->revision);
+    status = rewind_deletion(s, latest, false, &u->revision);
     if (status == CLI_OK && first <= u->revision) {
         return cli_fail(CLI_ERROR,
                         "there are several deletions for %s. Name one object, or pass one of these:\n"
@@ -245,6 +260,67 @@ int target_find(const struct object_source *s, struct object_id *selection)
         selection->name.len > 0 ? choose_for_object(s, source_find(s, *selection)) : choose_for_resource(s, *selection);
     if (status != CLI_OK) {
         fprintf(stderr, "To choose the point in time yourself, pass --at with a time before the deletion.\n");
+    }
+    return status;
+}
+
+/* --- what was deleted before the revision ------------------------------------------------------------------------- */
+
+enum { MAX_NAMED = 20 };
+
+static bool was_deleted_earlier(const struct object_source *s, const struct plan *p, const struct source_key *k)
+{
+    if (k->past.created != 0 || k->last_deletion <= s->compacted || k->last_deletion > s->u->revision ||
+        resource_is_transient(k->id) || !plan_covers(p, k->id)) {
+        return false;
+    }
+    const struct source_key *namespace = source_find(s, resource_namespace_of(k->id));
+    return namespace == NULL || k->last_deletion > namespace->past.created;
+}
+
+/* Controllers delete their own objects of these kinds all the time. */
+static int is_routine(const struct object_source *s, const struct source_key *k, bool *out)
+{
+    struct source_version v = {0};
+    int status = CLI_OK;
+    if (resource_is(k->id, "pods") || resource_is(k->id, "jobs") || resource_is(k->id, "replicasets") ||
+        resource_is(k->id, "controllerrevisions") || resource_is(k->id, "endpointslices")) {
+        status = source_get(s, k, k->last_deletion - 1, &v);
+    }
+    *out = json_tree_first(source_decode(s, k, v).tree, "metadata.ownerReferences") != NULL;
+    return status;
+}
+
+static int latest_first(const void *a, const void *b)
+{
+    const struct source_key *x = *(const struct source_key *const *)a, *y = *(const struct source_key *const *)b;
+    return (x->last_deletion < y->last_deletion) - (x->last_deletion > y->last_deletion);
+}
+
+int target_warn_earlier(const struct object_source *s, const struct plan *p)
+{
+    struct arena *arena = s->u->arena;
+    const struct source_key **keys = arena_alloc(arena, (s->map.count + 1) * sizeof(struct source_key *));
+    const char *flags;
+    size_t count = 0;
+    int status = CLI_OK;
+    for (const struct source_key *k = s->keys; k != NULL && status == CLI_OK; k = k->next) {
+        bool skip = !was_deleted_earlier(s, p, k);
+        status = skip ? CLI_OK : is_routine(s, k, &skip);
+        if (!skip) {
+            keys[count++] = k;
+        }
+    }
+    qsort(keys, count, sizeof(struct source_key *), latest_first);
+    for (size_t i = 0; i < count && i < MAX_NAMED && status == CLI_OK; i++) {
+        status = flags_to_undo(s, keys[i], keys[i]->last_deletion, &flags);
+        kubernetes_warn(keys[i]->key,
+                        arena_printf(arena, "was deleted earlier, and is left out. To include it, pass %s", flags));
+    }
+    if (count > MAX_NAMED && status == CLI_OK) {
+        status = flags_to_undo(s, keys[count - 1], keys[count - 1]->last_deletion, &flags);
+        fprintf(stderr, "Warning: more objects (%zu) were deleted before those. To go back before the first, pass %s\n",
+                count - MAX_NAMED, flags);
     }
     return status;
 }

@@ -8,4 +8,8 @@
  * namespace. Returns CLI_OK, or prints an error and returns an exit status. */
 int target_find(const struct object_source *s, struct object_id *selection);
 
+struct plan;
+/* Names the selection's objects that were gone by the chosen revision. One kubectl command may have deleted them and then their Namespace, but only the user knows. Call it after source_list. */
+int target_warn_earlier(const struct object_source *s, const struct plan *p);
+
 #endif

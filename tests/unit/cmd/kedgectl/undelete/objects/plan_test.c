@@ -65,6 +65,7 @@ static void set_live(struct plan_object *o, const char *uid, const char *metadat
 static void decide(void)
 {
     struct buffer out = {0};
+    plan.script = true;
     plan_select(&plan);
     plan_decide(&plan);
     buffer_printf(&out, "order:");
@@ -73,9 +74,11 @@ static void decide(void)
     }
     buffer_printf(&out, ".\n");
     for (const struct plan_note *n = plan.notes; n != NULL; n = n->next) {
-        buffer_printf(&out, "%s %s\n", resource_word(&arena, n->object->id.name), n->text != NULL ? n->text : "");
+        if (n->text != NULL) {
+            buffer_printf(&out, "%s %s\n", resource_word(&arena, n->object->id.name), n->text);
+        }
     }
-    plan_print(&out, &plan, true);
+    plan_print(&out, &plan);
     output = requote(arena_printf(&arena, "%.*s", (int)out.len, out.data), '"', '\'');
     buffer_free(&out);
 }
@@ -145,6 +148,30 @@ static void test_finished_work_does_not_run_again(void **state)
     expect(true, "uncounted had completed some");
 }
 
+static void test_a_job_is_judged_by_the_end_of_its_pods(void **state)
+{
+    static const struct {
+        const char *last;
+        bool exists, suspended;
+    } cases[] = {
+        {POD("Succeeded"), false, true}, {POD("Succeeded"), true, true},
+        {POD("Running"), true, true},    {NULL, false, true},
+        {POD("Failed"), true, false},    {POD("Pending"), false, false},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        start("jobs", "job");
+        add("jobs/shop/job", "", ",'spec':{}");
+        struct plan_object *pod = add("pods/shop/pod", OWNER("job"), POD("Pending"));
+        pod->last = cases[i].last != NULL ? tree("pod", "", cases[i].last) : NULL;
+        if (cases[i].exists) {
+            set_live(pod, "pod", "", cases[i].last);
+        }
+        decide();
+        expect(cases[i].suspended, "'suspend':true");
+    }
+}
+
 static void test_a_claim_gets_its_own_volume_or_none(void **state)
 {
     static const struct {
@@ -188,7 +215,7 @@ static void test_what_was_created_since_stays_and_is_named(void **state)
     expect(true, "Waiting for the deletion of configmaps/leaving");
     expect(true, "password exists again with other content");
     expect(true, "c exists again, but without its old volume v");
-    expect(false, "same");
+    expect(false, "\nsame ");
     expect(false, "kubectl apply");
 }
 
@@ -249,6 +276,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_state_precedes_its_owners_and_only_lossless_objects_are_skipped),
         cmocka_unit_test(test_finished_work_does_not_run_again),
+        cmocka_unit_test(test_a_job_is_judged_by_the_end_of_its_pods),
         cmocka_unit_test(test_a_claim_gets_its_own_volume_or_none),
         cmocka_unit_test(test_what_was_created_since_stays_and_is_named),
         cmocka_unit_test(test_a_service_keeps_its_free_addresses_and_manual_endpoints),
