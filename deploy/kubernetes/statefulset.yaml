@@ -1,5 +1,5 @@
 # Three members, each with its own volume. There is no TLS: all traffic is plain HTTP.
-# The chart in deploy/helm has mutual TLS. To add it here, see docs/guides/kubernetes.md, "Add TLS".
+# The chart in deploy/helm has mutual TLS. To add it here, see docs/reference/manifests.md, "Add TLS".
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -1,4 +1,4 @@
-# Restores all three members from a snapshot. For the full procedure, see docs/guides/restore.md, "Restore in Kubernetes".
+# Restores all three members from a snapshot. For the full procedure, see docs/reference/manifests.md, "Restore a backup".
 #
 #   kubectl create configmap kedge-restore --from-literal=FILE=kedge-20260101T001700Z-r4711.db --from-literal=TOKEN=kedge-2
 #

@@ -1,5 +1,5 @@
 """What deploy/kubernetes/ describes, run as processes: the StatefulSet's members with their probes, the CronJob's and the Jobs'
-own scripts, and the kubectl commands of kubernetes.md, backup.md and restore.md from those guides (kubernetes.py stands in for
+own scripts, and the kubectl commands of manifests.md and backup.md from those pages (kubernetes.py stands in for
 Kubernetes)."""
 
 import os
@@ -40,8 +40,8 @@ class Cluster:
         check((done.returncode == 0) == good, f"status {done.returncode} of\n{script}\n{done.stdout}{done.stderr}")
         return done.stdout + done.stderr
 
-    def page(self, page):
-        script = subprocess.run([f"{ROOT}/tests/docs/run", "--show", "kubernetes", f"{ROOT}/docs/guides/{page}"], check=True,
+    def page(self, page, tag="kubernetes"):
+        script = subprocess.run([f"{ROOT}/tests/docs/run", "--show", tag, f"{ROOT}/docs/{page}"], check=True,
                                 capture_output=True, text=True).stdout  # fmt: skip
         before, change, after = script.partition("kubectl exec kedge-0 -- kedgectl member replace")
         self.sh(before)
@@ -159,11 +159,11 @@ def c(folder):
 
 def test_the_pages_begin_a_cluster_save_it_and_restore_it(folder):
     c = Cluster(folder)
-    c.page("kubernetes.md")
+    c.page("reference/manifests.md")
     c.ctl(0, "put", "kept", "yes")
     # The page's restore is of the page's backup: what comes between the two is lost.
-    c.page("backup.md")
-    c.page("restore.md")
+    c.page("guides/backup.md")
+    c.page("reference/manifests.md", "kubernetes-restore")
     assert c.ctl(1, "get", "kept", "--print-value-only") == "yes\n"
     left = os.listdir(c.claim("data-kedge-2"))
     assert left == ["data"], left

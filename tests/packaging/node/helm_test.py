@@ -36,7 +36,7 @@ EMULATION = {
 
 
 def blocks(page, tag):
-    script = node.run(node.ROOT / "tests/docs/run", "--show", tag, node.ROOT / "docs/guides" / page)
+    script = node.run(node.ROOT / "tests/docs/run", "--show", tag, node.ROOT / "docs" / page)
     check(script.strip(), f"{page} has no block {tag}")
     return script
 
@@ -48,7 +48,7 @@ def emulated(t, script):
 
 
 def guide(t, tag):
-    return t.sh(emulated(t, blocks("helm.md", tag)))
+    return t.sh(emulated(t, blocks("guides/helm.md", tag)))
 
 
 def upgrade(values):
@@ -151,7 +151,7 @@ def upgrade_and_rollback_refuse_with_a_member_down(t):
 
 
 def drain_and_restart_wait_with_a_member_down(t):
-    restart, _, status = blocks("helm.md", "helm-restart").partition("\n")
+    restart, _, status = blocks("guides/helm.md", "helm-restart").partition("\n")
     with first_member_down(t) as containers:
         check_drain_is_refused(t)
         t.sh(restart)
@@ -281,7 +281,7 @@ def plain_manifests_form_a_cluster(t):
     for name, fields in PROBES.items():
         container[f"{name}Probe"] |= fields
     path.write_text(json.dumps(manifest))
-    t.sh(blocks("kubernetes.md", "kubernetes").partition("kubectl exec kedge-0 -- kedgectl member replace")[0])
+    t.sh(blocks("reference/manifests.md", "kubernetes").partition("kubectl exec kedge-0 -- kedgectl member replace")[0])
     t.start_writer()
     t.check_cluster()
 
@@ -291,7 +291,7 @@ def cron_job_takes_a_backup_that_restores(t):
     t.wait("a scheduled backup", lambda: t.sh("kubectl get cronjob kedge-backup -o jsonpath={.status.lastSuccessfulTime}"))
     t.sh("""kubectl patch cronjob kedge-backup -p '{"spec": {"suspend": true}}'""")
     t.wait("the end of the scheduled backups", lambda: not t.sh("kubectl get cronjob kedge-backup -o jsonpath={.status.active}"))
-    backup, restore = blocks("backup.md", "kubernetes"), blocks("restore.md", "kubernetes")
+    backup, restore = blocks("guides/backup.md", "kubernetes"), blocks("reference/manifests.md", "kubernetes-restore")
     with t.writer.paused():
         t.sh(backup)
         t.ctl("put /after-backup x")
