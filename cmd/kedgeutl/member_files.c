@@ -6,6 +6,7 @@
 #include "base/text/shell.h"
 #include "cmd/kedgeutl/data.h"
 #include "cmd/kedgeutl/init/init_config.h"
+#include "cmd/kedgeutl/received.h"
 #include "core/member/replay.h"
 #include "core/member/wal_match.h"
 #include "kv/recovery/backend_meta.h"
@@ -27,8 +28,9 @@ struct reading {
     struct backend *db; /* read-only; its lock keeps the member from starting */
     bool db_is_corrupt;
     uint64_t index, member_id, cluster_id;
-    struct wal_salvage wal; /* the run of entries that follows `index`, if there is one */
-    uint64_t wal_end;       /* the last index that the WAL mentions */
+    struct received received; /* if it has a path, it replaces the database, and `index` is its index */
+    struct wal_salvage wal;   /* the run of entries that follows `index`, if there is one */
+    uint64_t wal_end;         /* the last index that the WAL mentions */
 };
 
 static bool has_wal(const char *directory)
@@ -184,6 +186,32 @@ static const char *copy_database(const struct reading *r, const char *path)
     return error == 0 ? NULL : arena_printf(r->arena, "cannot copy %s to %s: %s", r->files->db, path, strerror(error));
 }
 
+static const char *copy_converted(const struct reading *r, const char *path)
+{
+    struct reading snapshot = {.arena = r->arena, .files = &(struct member_files){.db = r->received.path}};
+    const char *error = open_database(&snapshot);
+    if (error == NULL && snapshot.index != r->index) {
+        error = arena_printf(r->arena, "it is at index %" PRIu64 ", not %" PRIu64, snapshot.index, r->index);
+    }
+    error = error != NULL ? error : copy_database(&snapshot, path);
+    close_both(&snapshot);
+    return error;
+}
+
+static const char *copy_received(const struct reading *r, const char *path)
+{
+    const char *from = r->received.path;
+    const char *error = data_is_bbolt(from) ? received_convert(r->arena, &r->received, path) : copy_converted(r, path);
+    if (error != NULL) {
+        return arena_printf(r->arena,
+                            "cannot use the snapshot that the member was installing: %s. To use the member's older "
+                            "data without the writes in that snapshot, move %s elsewhere",
+                            error, from);
+    }
+    fprintf(stderr, "Using %s as the database, because the member stopped while it installed that snapshot.\n", from);
+    return NULL;
+}
+
 /* Whether the database and the WAL share one history. Equal IDs do not prove it: a restore can reuse the IDs. */
 static bool is_one_history(const struct reading *r, const struct replay *replay)
 {
@@ -278,8 +306,12 @@ static const char *combine(struct reading *r, const char *path)
         fprintf(stderr, "Warning: no WAL was set aside with this database, so it may lack the last writes.\n");
         return copy_database(r, path);
     }
+    r->received = received_find(r->arena, files->db, files->wal_dir, r->index);
+    r->index = r->received.path != NULL ? r->received.at.index : r->index;
     error = open_wal(r);
-    error = error != NULL ? error : copy_database(r, path);
+    if (error == NULL) {
+        error = r->received.path != NULL ? copy_received(r, path) : copy_database(r, path);
+    }
     return error != NULL || reach(r) == r->index ? error : apply_entries(r, path);
 }
 
@@ -287,6 +319,13 @@ const char *member_files_combine(struct arena *arena, const struct member_files 
 {
     struct reading r = {.arena = arena, .files = files};
     const char *error = combine(&r, path);
+    if (error == NULL && r.received.newest_index > reach(&r)) {
+        fprintf(stderr,
+                "Warning: %s is left out. It is a snapshot with later writes, up to index %" PRIu64
+                ", which the member had received but not yet accepted. To use it instead, pass it to "
+                "`kedgeutl snapshot restore --skip-hash-check`.\n",
+                r.received.newest, r.received.newest_index);
+    }
     if (error == NULL && reach(&r) == 0) {
         error = "that member has no data, because it had not finished joining. Use another member's data directory or "
                 "a backup";

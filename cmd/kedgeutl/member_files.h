@@ -16,7 +16,8 @@ struct member_files {
 bool member_files_find(struct arena *arena, const char *where, const char *wal_dir, struct member_files *out);
 
 /* Creates the database `path` from the member's database and the WAL entries that follow it without a gap, committed or
- * not. Reports on standard error what it applied and what it could not read. Returns NULL or an error. */
+ * not. A snapshot that the member was installing replaces the database, as at a start.
+ * Reports on standard error what it applied and what it could not read. Returns NULL or an error. */
 const char *member_files_combine(struct arena *arena, const struct member_files *files, const char *path);
 
 /* Warns on standard error, and returns true, if `path` is the database in a kedge data directory whose WAL has later

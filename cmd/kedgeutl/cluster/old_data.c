@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "cmd/kedgeutl/data.h"
+#include "cmd/kedgeutl/received.h"
 #include "core/member/history_file.h"
 #include "kv/cluster/lineage.h"
 #include "kv/cluster/members_json.h"
@@ -73,9 +74,9 @@ static int read_records(struct reading *r, struct backend *db)
     return error;
 }
 
-static const char *read_database(struct reading *r)
+static const char *read_database(struct reading *r, const char *path)
 {
-    const struct backend_lmdb_config config = {.path = r->old->files.db, .read_only = true, .check_later_above = 1};
+    const struct backend_lmdb_config config = {.path = path, .read_only = true, .check_later_above = 1};
     struct backend *db = NULL;
     char *reason = NULL;
     if (data_is_bbolt(config.path)) {
@@ -87,6 +88,24 @@ static const char *read_database(struct reading *r)
     const char *problem = error == 0 ? NULL : arena_printf(r->arena, "%s", reason != NULL ? reason : error_text(error));
     free(reason);
     return problem;
+}
+
+/* A snapshot that the member was installing replaces its database. One in etcd's format gives only its position, since
+ * its records cannot be read without its keys. member_files_combine reports one that is corrupt. */
+static void read_received(struct arena *arena, struct old_data *old)
+{
+    const struct received received = received_find(arena, old->files.db, old->files.wal_dir, old->last.index);
+    if (received.path == NULL) {
+        return;
+    }
+    struct old_data newer = {.files = old->files};
+    if (read_database(&(struct reading){arena, &newer}, received.path) == NULL) {
+        old_data_free(old);
+        *old = newer;
+    } else {
+        old_data_free(&newer);
+    }
+    old->last = received.at;
 }
 
 static void read_wal(struct old_data *old)
@@ -114,7 +133,10 @@ void old_data_read(struct arena *arena, const char *data_dir, const char *wal_di
 {
     *out = (struct old_data){0};
     const bool exists = member_files_find(arena, data_dir, wal_dir, &out->files);
-    out->problem = exists ? read_database(&(struct reading){arena, out}) : "it has no database";
+    out->problem = exists ? read_database(&(struct reading){arena, out}, out->files.db) : "it has no database";
+    if (out->problem == NULL) {
+        read_received(arena, out);
+    }
     read_wal(out);
 }
 
