@@ -6,6 +6,7 @@
 #include "core/core_impl.h"
 
 #include "base/check.h"
+#include "kv/cluster/learners.h"
 #include "kv/cluster/members_json.h"
 #include "raft/codec.h"
 #include "raft/ids.h"
@@ -155,7 +156,11 @@ static int propose_member(struct core *core, struct core_request *request, enum 
                           const struct kv_member *member)
 {
     struct buffer json = {0};
-    members_json_write(&json, member);
+    if (type == RAFT_ADD_LEARNER) {
+        members_json_add_learner(&json, member, kv_max_learners(core->kv));
+    } else {
+        members_json_write(&json, member);
+    }
     int error = propose(core, request, type, member->id, buffer_bytes(&json));
     buffer_free(&json);
     return error;

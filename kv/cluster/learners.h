@@ -8,7 +8,9 @@
 struct kv;
 struct kv_member;
 
-/* Adding a learner beyond this number fails with ERR_TOO_MANY_LEARNERS when the change is applied. */
+/* Adding a learner beyond this number fails with ERR_TOO_MANY_LEARNERS when the change is applied. The entry carries
+ * its proposer's number, so that all members decide alike, also when they replay it after the flag has changed. Only for an
+ * entry without one does each member use its own, as etcd does. */
 size_t kv_max_learners(const struct kv *kv);
 
 /* Whether this learner holds the place of a voter after a restore (struct snapshot_takeover), and has not started yet.

@@ -343,7 +343,8 @@ static int check_add(const struct kv *kv, int type, const struct kv_member *ther
         return ERR_PEER_URL_EXIST;
     }
     bool limited = type == ADD_LEARNER && json->member.learner;
-    return limited && learner_count(&kv->members) + 1 > kv_max_learners(kv) ? ERR_TOO_MANY_LEARNERS : 0;
+    const uint64_t limit = json->has_max_learners ? json->max_learners : kv_max_learners(kv);
+    return limited && learner_count(&kv->members) + 1 > limit ? ERR_TOO_MANY_LEARNERS : 0;
 }
 
 static int check_change(const struct kv *kv, int type, const struct kv_member *there, uint64_t id,

@@ -46,6 +46,12 @@ static bool read_bool(struct bytes value, bool *out)
     return *out || json_is(value, "false");
 }
 
+static bool read_number(struct bytes value, struct arena *arena, uint64_t *out)
+{
+    const char *digits = arena_printf(arena, "%.*s", (int)value.len, (const char *)value.data);
+    return digits[strspn(digits, "0123456789")] == '\0' && json_value_integer(value, false, 64, out);
+}
+
 static bool read_field(const char *name, struct bytes value, struct arena *arena, struct members_json *out)
 {
     struct kv_member *member = &out->member;
@@ -60,8 +66,11 @@ static bool read_field(const char *name, struct bytes value, struct arena *arena
         return true;
     }
     if (strcasecmp(name, "id") == 0) {
-        const char *digits = arena_printf(arena, "%.*s", (int)value.len, (const char *)value.data);
-        return digits[strspn(digits, "0123456789")] == '\0' && json_value_integer(value, false, 64, &member->id);
+        return read_number(value, arena, &member->id);
+    }
+    if (strcmp(name, "maxLearners") == 0) {
+        out->has_max_learners = read_number(value, arena, &out->max_learners);
+        return true; /* etcd skips this field, whatever its value is */
     }
     if (strcasecmp(name, "name") == 0) {
         return (member->name = json_string(value, arena)) != NULL;
@@ -111,7 +120,7 @@ static void put_strings(struct buffer *out, char *const *texts, size_t count)
     buffer_append(out, "]", 1);
 }
 
-void members_json_write(struct buffer *out, const struct kv_member *member)
+static void put_unclosed(struct buffer *out, const struct kv_member *member)
 {
     buffer_printf(out, "{\"id\":%llu,\"peerURLs\":", (unsigned long long)member->id);
     if (member->peer_url_count == 0) {
@@ -130,7 +139,18 @@ void members_json_write(struct buffer *out, const struct kv_member *member)
         buffer_printf(out, ",\"clientURLs\":");
         put_strings(out, member->client_urls, member->client_url_count);
     }
+}
+
+void members_json_write(struct buffer *out, const struct kv_member *member)
+{
+    put_unclosed(out, member);
     buffer_append(out, "}", 1);
+}
+
+void members_json_add_learner(struct buffer *out, const struct kv_member *member, size_t max_learners)
+{
+    put_unclosed(out, member);
+    buffer_printf(out, ",\"maxLearners\":%zu}", max_learners);
 }
 
 void members_json_promote(struct buffer *out, uint64_t id)

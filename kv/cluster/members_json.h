@@ -11,6 +11,8 @@ struct members_json {
     struct kv_member member;
     bool peer_urls_null; /* peerURLs is null or missing */
     bool is_promote;
+    bool has_max_learners; /* etcd and kedge up to 0.2.0 neither write nor read it */
+    uint64_t max_learners;
 };
 
 /* Parses a JSON object as Go would: names are case-insensitive, unknown fields are skipped, and the last duplicate
@@ -26,6 +28,8 @@ int members_json_read_key(struct bytes key, uint64_t *id);
 /* Appends {"id":…,"peerURLs":[…],"isLearner":true,"name":…,"clientURLs":[…]}. False and empty fields are omitted,
  * except for peerURLs, which is null if empty. */
 void members_json_write(struct buffer *out, const struct kv_member *member);
+/* Appends the context of the conf change that adds a learner: the member, and the proposer's limit as "maxLearners". */
+void members_json_add_learner(struct buffer *out, const struct kv_member *member, size_t max_learners);
 /* Appends the context of the conf change that promotes a learner. */
 void members_json_promote(struct buffer *out, uint64_t id);
 /* Appends "[…,…]": the response to GET /members, without its final newline. */

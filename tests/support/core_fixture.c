@@ -23,6 +23,7 @@ static uint64_t own_id(const struct core_fixture *bed)
 static struct kv_config kv_settings(const struct core_fixture *bed)
 {
     return (struct kv_config){
+        .max_learners = bed->max_learners,
         .member_id = own_id(bed),
         .quota_bytes = bed->quota_bytes,
         .index_cache_changes = bed->index_cache_changes,

@@ -26,6 +26,7 @@ struct core_fixture {
     size_t raft_log_bytes; /* how much of the log stays in memory; 0 = raft's own */
     int64_t quota_bytes;
     uint64_t index_cache_changes; /* of kv_config */
+    uint32_t max_learners;        /* of kv_config */
     uint64_t lease_checkpoint_ms; /* 0 = leases have no checkpoints */
     uint64_t now_ms;
 

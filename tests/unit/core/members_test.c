@@ -100,6 +100,29 @@ static void test_a_change_that_nobody_waits_for_any_more_holds_the_next_one_back
     cluster_fixture_close(&c);
 }
 
+/* Members with different lists would count different quorums once the learners are promoted. */
+static void test_all_members_apply_the_learner_limit_of_the_proposer(void **state)
+{
+    (void)state;
+    struct cluster_fixture c = {.beds = {{.max_learners = KV_NO_LEARNERS}, {.max_learners = 1}, {.max_learners = 2}}};
+    const char *const urls[] = {"http://x:0", "http://x:1", "http://x:2"};
+    open_ready(&c, 3);
+    for (size_t learners = 0; learners < 3; learners++) {
+        for (size_t limit = learners; limit <= learners + 1 && limit < 3; limit++) {
+            struct bed_request request;
+            uint64_t id;
+            assert_int_equal(add(&c.beds[limit], &request, urls[learners], true, &id), 0);
+            cluster_fixture_advance(&c, 500);
+            assert_int_equal(request.ended, 1);
+            assert_int_equal(request.error, learners < limit ? 0 : ERR_TOO_MANY_LEARNERS);
+            for (size_t i = 0; i < 3; i++) {
+                assert_int_equal(kv_member(c.beds[i].kv, id) != NULL, learners < limit);
+            }
+        }
+    }
+    cluster_fixture_close(&c);
+}
+
 static void test_a_member_that_is_added_again_at_once_gets_another_id(void **state)
 {
     (void)state;
@@ -283,6 +306,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_changes_that_are_asked_for_at_once_are_made_one_after_the_other),
         cmocka_unit_test(test_a_change_that_nobody_waits_for_any_more_holds_the_next_one_back_too),
+        cmocka_unit_test(test_all_members_apply_the_learner_limit_of_the_proposer),
         cmocka_unit_test(test_a_member_that_is_added_again_at_once_gets_another_id),
         cmocka_unit_test(test_a_change_waits_for_a_leader_and_ends_in_time_without_one),
         cmocka_unit_test(test_what_would_cost_the_quorum_is_refused_before_it_is_proposed),

@@ -133,6 +133,8 @@ static void test_refused_changes_are_voided_and_change_nothing(void **state)
                      ERR_MEMBER_NOT_FOUND); /* removed once: never again */
     assert_int_equal(member_change(&bed, ADD, 4, MEMBER(4, "u1")), ERR_PEER_URL_EXIST);
     assert_int_equal(member_change(&bed, ADD_LEARNER, 4, LEARNER(4, "u4")), ERR_TOO_MANY_LEARNERS);
+    assert_int_equal(member_change(&bed, ADD_LEARNER, 4, "{\"id\":4,\"isLearner\":true,\"maxLearners\":-1}"),
+                     ERR_TOO_MANY_LEARNERS);
     assert_int_equal(member_change(&bed, ADD, 1, "{\"id\":1,\"isPromote\":true}"), ERR_MEMBER_NOT_LEARNER);
     assert_int_equal(member_change(&bed, ADD, 8, "{\"id\":8,\"isPromote\":true}"), ERR_MEMBER_NOT_FOUND);
     assert_int_equal(member_change(&bed, UPDATE, 8, MEMBER(8, "u8")), ERR_MEMBER_NOT_FOUND);
