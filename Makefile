@@ -132,12 +132,13 @@ endif
 
 # The files that the web console embeds.
 CONSOLE := grpc/status/console
-$(SOUND)/$(CONSOLE)/assets.o: $(CONSOLE)/console.css $(CONSOLE)/console.js $(GEN)/troubleshooting.html
+GUIDES := $(GEN)/runbook.html $(GEN)/troubleshooting.html
+$(SOUND)/$(CONSOLE)/assets.o: $(CONSOLE)/console.css $(CONSOLE)/console.js $(GUIDES)
 # The shell functions that `kedgeutl init --update` embeds.
 $(SOUND)/cmd/kedgeutl/plan/plan.o: cmd/kedgeutl/plan/steps.sh
 # Link-time optimization does not see symbols that assembler code defines.
 $(SOUND)/$(CONSOLE)/assets.o $(SOUND)/cmd/kedgeutl/plan/plan.o: LTO :=
-$(GEN)/troubleshooting.html: $(CONSOLE)/guide.awk docs/guides/troubleshooting.md
+$(GUIDES): $(GEN)/%.html: $(CONSOLE)/guide.awk docs/guides/%.md
 	@mkdir -p $(@D)
 	LC_ALL=C awk -f $^ >$@
 

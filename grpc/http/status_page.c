@@ -14,7 +14,6 @@
 #include <stdlib.h>
 
 #define PEER_PATH "/kedge/vitals"
-#define GUIDE_PATH "/status/troubleshooting"
 #define PEER_MS 1000
 #define FRESH_MS 1000
 #define SECONDS_A_LOOK 10
@@ -290,12 +289,21 @@ static void aborted(struct http1_request *request)
     list_remove(&((struct viewer *)request->state)->node);
 }
 
+static void send_guide(struct http1_request *request, void (*print)(struct buffer *))
+{
+    struct buffer out = {0};
+    print(&out);
+    send_html(request, &out);
+}
+
 void status_page(struct status_page *page, struct http1_request *request, bool sees_names, bool can_log_in)
 {
-    if (bytes_equal(request->path, bytes_str(GUIDE_PATH))) {
-        struct buffer out = {0};
-        console_guide(&out);
-        send_html(request, &out);
+    if (bytes_equal(request->path, bytes_str("/status/troubleshooting"))) {
+        send_guide(request, console_troubleshooting);
+        return;
+    }
+    if (bytes_equal(request->path, bytes_str("/status/runbook"))) {
+        send_guide(request, console_runbook);
         return;
     }
     struct viewer *viewer = arena_zalloc(&request->arena, sizeof *viewer);

@@ -41,7 +41,7 @@ struct status_page {
 void status_page_start(struct status_page *page);
 void status_page_stop(struct status_page *page); /* before services_close */
 
-/* Serves /status and /status/troubleshooting. sees_names: the caller may see the names of keys and clients.
+/* Serves /status and the guides below it. sees_names: the caller may see the names of keys and clients.
  * can_log_in: this port serves the Authenticate route and accepts its tokens. */
 void status_page(struct status_page *page, struct http1_request *request, bool sees_names, bool can_log_in);
 /* On the peer port: this member's health stats, for another member's page. */

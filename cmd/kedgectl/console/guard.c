@@ -8,8 +8,9 @@
 #include <openssl/rand.h>
 #include <stdio.h>
 
-static const char *const reads[] = {"/status", "/status?format=html", "/status?format=text", "/status?format=json",
-                                    "/status/troubleshooting"};
+static const char *const reads[] = {
+    "/status",         "/status?format=html",    "/status?format=text", "/status?format=json",
+    "/status/runbook", "/status/troubleshooting"};
 
 static void generate(char *secret)
 {
@@ -71,5 +72,6 @@ struct guard_decision guard_decide(struct guard *guard, const struct http1_reque
             return (struct guard_decision){200, reads[i]};
         }
     }
-    return (struct guard_decision){404, "kedgectl console serves only the status page and the troubleshooting guide."};
+    return (struct guard_decision){
+        404, "kedgectl console serves only the status page, the runbook and the troubleshooting guide."};
 }

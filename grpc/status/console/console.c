@@ -108,8 +108,8 @@ static void print_sections(struct page *p)
     put(p, "</div>\n");
     html(p,
          "<footer id=\"footer\"><span>Cluster ID %s · as seen by %s at %s UTC</span><span>"
-         "<a href=\"status/troubleshooting\">Troubleshooting</a> · <a href=\"?format=text\">Text</a> · "
-         "<a href=\"?format=json\">JSON</a></span></footer>",
+         "<a href=\"status/troubleshooting\">Troubleshooting</a> · <a href=\"status/runbook\">Runbook</a> · "
+         "<a href=\"?format=text\">Text</a> · <a href=\"?format=json\">JSON</a></span></footer>",
          arena_printf(p->arena, "%" PRIx64, p->own->cluster_id), text_name(p, p->overview->asked),
          text_utc(p, "%F %T", p->now_s));
 }
@@ -146,13 +146,23 @@ void console_hide_login(struct buffer *page)
     }
 }
 
-void console_guide(struct buffer *out)
+static void print_guide(const char *title, const char *article, struct buffer *out)
 {
     struct page p = {.out = out};
-    begin_document(&p, "Troubleshooting", "../");
-    put(&p, "<strong>Troubleshooting</strong><a href=\"../status\">Cluster status</a></nav><article>\n");
-    put(&p, console_guide_html);
+    begin_document(&p, title, "../");
+    html(&p, "<strong>%s</strong><a href=\"../status\">Cluster status</a></nav><article>\n", title);
+    put(&p, article);
     put(&p, "</article></body></html>\n");
+}
+
+void console_troubleshooting(struct buffer *out)
+{
+    print_guide("Troubleshooting", console_troubleshooting_html, out);
+}
+
+void console_runbook(struct buffer *out)
+{
+    print_guide("Runbook", console_runbook_html, out);
 }
 
 static const char *hash_of(struct arena *arena, const char *text)

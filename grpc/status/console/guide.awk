@@ -1,4 +1,4 @@
-# Converts the troubleshooting guide to HTML at build time. It knows the Markdown that the guide uses: headings,
+# Converts the troubleshooting guide or the runbook to HTML at build time. It knows the Markdown that they use: headings,
 # paragraphs, flat lists, tables, fenced code, code spans, bold text and links. Comments are dropped. A heading gets the
 # anchor that GitHub gives it. A member serves no other page of docs/, so a link to one becomes the name of its file.
 
@@ -11,7 +11,7 @@ function escape(text) {
 }
 
 function link(label, target,    file) {
-    if (target ~ /^#/)
+    if (target ~ /^#/ || sub(/^runbook\.md/, "runbook", target) || sub(/^troubleshooting\.md/, "troubleshooting", target))
         return "<a href=\"" target "\">" label "</a>"
     file = target
     sub(/#.*/, "", file)

@@ -64,6 +64,6 @@ void section_watches(struct page *p);
 
 /* --- assets.c ----------------------------------------------------------------------------------------------------- */
 
-extern const char console_style[], console_script[], console_guide_html[];
+extern const char console_style[], console_script[], console_troubleshooting_html[], console_runbook_html[];
 
 #endif

@@ -110,7 +110,8 @@ REFUSALS = re.compile("user name is empty|invalid auth token|permission denied|C
 PROBES = ["/health", "/livez", "/livez/serializable_read", "/readyz", "/readyz/data_corruption", "/readyz/serializable_read",
           "/readyz/linearizable_read", "/readyz/non_learner"]
 # (port, path): (method, the rest of the path, status). A status is a number, or a dict by caller with "" for the others.
-PAGES = {(port, path): ("GET", "", 200) for port in ("client", "metrics") for path in [*PROBES, "/metrics", "/status", "/status/troubleshooting"]} | {
+GUIDES = ["/status/runbook", "/status/troubleshooting"]
+PAGES = {(port, path): ("GET", "", 200) for port in ("client", "metrics") for path in [*PROBES, "/metrics", "/status", *GUIDES]} | {
     ("client", "/version"): ("GET", "", 200),
     ("client", "/debug/vars"): ("GET", "", 200),
     ("client", "/v3"): ("GET", "", 307),

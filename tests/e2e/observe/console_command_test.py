@@ -1,5 +1,6 @@
 """kedgectl console: who can use it, what it passes on, failover and logins."""
 
+import re
 import signal
 import socket
 
@@ -44,6 +45,18 @@ def test_only_the_owner_reads_and_only_the_console(member):
     for port in (console.port, 65536):
         result = ctl(member, "console", f"--port={port}")
         check(result.status != 0 and "--port" in result.errors, result)
+
+
+def test_the_guides_are_served_and_link_to_each_other(member):
+    console = Console(f"--endpoints={member.endpoint}")
+    status = console.get(console.secret + "/status?format=html")[1]
+    guides = {name: console.get(f"{console.secret}/status/{name}")[1] for name in ("runbook", "troubleshooting")}
+    for name, text in guides.items():
+        check(f'href="status/{name}"' in status, f"the status page has no link to {name}")
+        check(f'<h1 id="{name}">' in text, text)
+        links = re.findall(r'<a href="([^"#]*)#([^"]+)"', text)
+        check_equal(f"other pages that {name} links to", {page for page, _ in links if page}, guides.keys() - {name})
+        check_equal(f"broken links in {name}", [(page, anchor) for page, anchor in links if f'id="{anchor}"' not in guides[page or name]], [])
 
 
 def test_another_endpoint_replaces_one_that_hangs_or_is_down(member):

@@ -228,23 +228,25 @@ static void test_no_text_becomes_markup(void **state)
     }
 }
 
-static void test_the_guide_is_html_and_its_links_resolve(void **state)
+static const char *article_of(void (*print)(struct buffer *))
+{
+    struct buffer out = {0};
+    print(&out);
+    return strstr(take(&out), "<article>");
+}
+
+static void test_the_guides_are_html_and_cover_every_finding(void **state)
 {
     (void)state;
-    struct buffer out = {0};
-    console_guide(&out);
-    const char *page = take(&out), *article = strstr(page, "<article>");
-    expect(article, " id=\"no-leader\">No leader</h", 1);
+    const char *troubleshooting = article_of(console_troubleshooting), *runbook = article_of(console_runbook);
+    expect(troubleshooting, " id=\"no-leader\">No leader</h", 1);
     for (size_t kind = 0; kind < FINDING_KIND_COUNT; kind++) {
-        expect(article, arena_printf(&arena, " id=\"%s\"", finding_kinds[kind].anchor), 1);
+        expect(troubleshooting, arena_printf(&arena, " id=\"%s\"", finding_kinds[kind].anchor), 1);
     }
     const char *const markdown[] = {"```", "](", "**", "&lt;!--", "|---"};
     for (size_t i = 0; i < sizeof markdown / sizeof markdown[0]; i++) {
-        expect(article, markdown[i], 0);
-    }
-    for (const char *at = article; (at = strstr(at, "href=\"")) != NULL; at++) {
-        const char *anchor = at + strlen("href=\"#");
-        expect(article, arena_printf(&arena, " id=\"%.*s\"", (int)strcspn(anchor, "\""), anchor), 1);
+        expect(troubleshooting, markdown[i], 0);
+        expect(runbook, markdown[i], 0);
     }
 }
 
@@ -259,7 +261,7 @@ int main(void)
         cmocka_unit_test(test_quota_and_restorable_spans),
         cmocka_unit_test(test_a_login_is_offered_only_where_it_helps),
         cmocka_unit_test(test_no_text_becomes_markup),
-        cmocka_unit_test(test_the_guide_is_html_and_its_links_resolve),
+        cmocka_unit_test(test_the_guides_are_html_and_cover_every_finding),
     };
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
     arena_free(&arena);
