@@ -175,7 +175,7 @@ class Operator:
         """Runs the command that the member printed, and then those that kedgeutl prints for the other members."""
         site = self.site
         printed = re.findall(r"`(kedgeutl snapshot restore [^`]*)`", site.advice(first))
-        if not printed:  # the command of docs/guides/restore.md
+        if not printed:  # the command of docs/reference/restore.md
             self.expect_advice("restore a backup")
             printed = [(f"kedgeutl snapshot restore BACKUP --name={first.name} --initial-cluster={site.cluster.initial()} "
                         f"--initial-advertise-peer-urls={first.peer_url} --initial-cluster-token=second")]

@@ -84,7 +84,7 @@ def test_versions_and_locks(store):
 
 
 def test_a_locked_backup_returns_when_its_delete_markers_are_deleted(store):
-    """backup.md "Object Lock"."""
+    """object-storage.md "Recover a locked backup"."""
 
     def listed(element):
         text = buckets.ask(store.endpoint, "GET", "/hidden?versions=")[1]

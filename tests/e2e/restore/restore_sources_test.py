@@ -188,7 +188,15 @@ def test_the_documented_drill_disturbs_neither_production_nor_its_backups(direct
     listeners = [stack.enter_context(socket.create_server(("127.0.0.1", port))) for host in cluster.members for port in (host.port, host.peer_port)]
     before = contents(cluster.top)
     script = re.search(r"```sh\n(.*?)```", section, re.DOTALL)[1]
-    script = script.replace("s3://my-bucket/prod", f"{cluster.backups} --identity={cluster.key}").replace("12379", str(free_port()))
+    script = script.replace("/mnt/backups", str(cluster.backups)).replace("prod/backup-key.txt", str(cluster.key))
+    address = f"127.0.0.1:{free_port()}"
+    script += f"""
+        kedgeutl open drill.kedge --listen {address} >drill.log &
+        until grep -s 'until Ctrl-C' drill.log; do kill -0 $! || break; sleep 0.1; done
+        ETCDCTL_ENDPOINTS={address} kedgectl get "" --prefix --keys-only --limit 10
+        ETCDCTL_ENDPOINTS={address} kedgectl put drill passed
+        kill $! && wait
+        rm -r drill.kedge drill.log"""
     # The worst place for a drill is a shell with a member's settings.
     env = environment(PATH=f"{BIN}:{os.environ['PATH']}", ETCD_CONFIG_FILE=str(cluster.members[0].config), KEDGE_BACKUP_DIR=cluster.backups,
                       KEDGE_BACKUP_LOG="1s", ETCDCTL_ENDPOINTS=cluster.members[0].endpoint)
