@@ -1,5 +1,5 @@
 /* Leader priority: what the server logs and exports, and which transferee a stopping leader should choose. The rules
- * are in docs/guides/leader-priority.md. */
+ * are in docs/guides/leader-priority.md and docs/reference/members.md. */
 #ifndef CORE_PRIORITY_H
 #define CORE_PRIORITY_H
 

@@ -442,7 +442,7 @@ static bool bring_back(struct round *r, bool listed)
     return false;
 }
 
-/* "Recover from quorum loss" in docs/guides/clustering.md, to which the findings lead. A member that does not start has to
+/* "Force a new cluster" in docs/reference/restore.md, after the findings of a lost quorum. A member that does not start has to
  * give its own advice. */
 static bool recover_quorum(struct round *r)
 {

@@ -1,4 +1,4 @@
-"""deploy/systemd/kedge.service as docs/guides/clustering.md has it installed: systemd finds nothing wrong with it, and what it starts, with
+"""deploy/systemd/kedge.service as the guides install and configure it: systemd finds nothing wrong with it, and what it starts, with
 the variables that it gives, says that it is ready."""
 
 import os
@@ -29,7 +29,8 @@ class Machine:
             os.makedirs(os.path.join(self.folder, path))
         for program in ("useradd", "systemctl"):
             os.symlink("/bin/true", os.path.join(self.folder, "bin", program))
-        page = run(os.path.join(ROOT, "tests/docs/run"), "--show", "service", "docs/guides/clustering.md", cwd=ROOT).out
+        pages = ("docs/guides/install.md", "docs/guides/clustering.md")
+        page = "".join(run(os.path.join(ROOT, "tests/docs/run"), "--show", "service", name, cwd=ROOT).out for name in pages)
         page = re.sub("a=http://10.0.0.1:2380,.*", "a=http://10.0.0.1:2380", page)
         for port in ("2379", "2380"):
             page = page.replace(f"10.0.0.1:{port}", f"127.0.0.1:{free_port()}")
