@@ -289,3 +289,15 @@ def test_the_script_checks_the_cluster_when_it_runs():
         done = subprocess.run(["sh"], input=kubectl + script, capture_output=True, text=True, check=False)
         check_equal(f"the status and the workload of {done}", (done.returncode, '"web"' in done.stdout), (1, False) if error else (0, True))
         check(error in done.stderr and ("write a new script" in done.stderr) == bool(error) and "patched" not in done.stdout, done)
+
+
+def test_only_its_owner_can_read_a_saved_script(tmp_path):
+    m = server()
+    fill(m, {})
+    delete_namespace(m, {})
+    script = tmp_path / "restore.sh"
+    with script.open("w") as out:
+        script.chmod(0o644)
+        subprocess.run([programs.KEDGECTL, "undelete", SHOP, "--script", f"--endpoints={m.endpoint}"], stdout=out, check=True,
+                       env=programs.environment(), timeout=60)
+    check_equal("the mode", oct(script.stat().st_mode & 0o777), "0o600")

@@ -7,6 +7,8 @@
 #include "cmd/kedgectl/undelete/objects/target.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 bool objects_requested(const struct cli_call *call)
 {
@@ -196,6 +198,15 @@ static int fail_unreadable(const struct plan *p, bool withheld)
         flag);
 }
 
+/* The script has Secrets in plain text, and a shell usually creates a file that everyone can read. */
+static void protect_output(void)
+{
+    struct stat st;
+    if (fstat(STDOUT_FILENO, &st) == 0 && S_ISREG(st.st_mode) && fchmod(STDOUT_FILENO, st.st_mode & S_IRWXU) != 0) {
+        perror("Warning: the script may contain Secrets, and its file cannot be made private");
+    }
+}
+
 static int print_plan(const struct object_source *s, const struct plan *p)
 {
     struct undelete *u = s->u;
@@ -212,6 +223,9 @@ static int print_plan(const struct object_source *s, const struct plan *p)
                         p->counts[PLAN_FINISHED] > 0 ? "finished work would run again"
                                                      : "a controller creates such objects",
                         u->revision);
+    }
+    if (p->script) {
+        protect_output();
     }
     plan_print(&u->session.printer.out, p);
     printer_flush(&u->session.printer);
