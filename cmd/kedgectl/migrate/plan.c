@@ -129,11 +129,12 @@ uint64_t plan_bytes_needed(const struct plan_member *member)
 static void check_disk(struct planner *p, const struct plan_member *m)
 {
     const uint64_t needed = plan_bytes_needed(m);
-    const uint64_t most = needed + m->db_bytes; /* page padding can double the copy */
+    /* Page padding can double the copy. --etcd-readable keeps another one, and two while it rewrites that. */
+    const uint64_t most = needed + 3 * m->db_bytes;
     if (!m->local) {
         ADD(p, PLAN_UNCHECKED, "disk", m,
-            "free disk space. It needs %s (%" PRIu64
-            " bytes), or up to %s with values of 2 to 10 KB; run this check on its machine with --data-dir",
+            "free disk space. It needs %s (%" PRIu64 " bytes), or up to %s with --etcd-readable and values of 2 to 10 "
+                                                     "KB; run this check on its machine with --data-dir",
             human_bytes(p->arena, needed), needed, human_bytes(p->arena, most));
     } else if (m->free_bytes < needed) {
         ADD(p, PLAN_BLOCKER, "disk", m,
@@ -141,7 +142,8 @@ static void check_disk(struct planner *p, const struct plan_member *m)
             human_bytes(p->arena, m->free_bytes), human_bytes(p->arena, needed));
     } else if (m->free_bytes < most) {
         ADD(p, PLAN_WARNING, "disk", m,
-            "its disk has %s free, but with values of 2 to 10 KB the conversion can need up to %s. Free some space",
+            "its disk has %s free, but with --etcd-readable and values of 2 to 10 KB it can need up to %s. Free some "
+            "space",
             human_bytes(p->arena, m->free_bytes), human_bytes(p->arena, most));
     }
 }

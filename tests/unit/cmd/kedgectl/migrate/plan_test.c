@@ -82,8 +82,10 @@ static void disk_space_is_checked_or_stated(void **state)
     (void)state;
     members[0].local = true;
     members[0].db_bytes = 1000000;
-    members[0].free_bytes = plan_bytes_needed(&members[0]) + members[0].db_bytes;
+    members[0].free_bytes = plan_bytes_needed(&members[0]) + 3 * members[0].db_bytes;
     assert_int_equal(count(PLAN_WARNING, "disk"), 0);
+    members[0].free_bytes--;
+    assert_int_equal(count(PLAN_WARNING, "disk"), 1);
     members[0].free_bytes = plan_bytes_needed(&members[0]);
     assert_int_equal(count(PLAN_WARNING, "disk"), 1);
     assert_int_equal(count(PLAN_UNCHECKED, "disk"), 2);
