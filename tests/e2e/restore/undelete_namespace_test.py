@@ -1,6 +1,7 @@
 """kedgectl undelete --namespace and --resource on stored objects of our own. deleted_objects_test.py runs them with Kubernetes."""
 
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -291,11 +292,11 @@ def test_the_script_checks_the_cluster_when_it_runs():
         check(error in done.stderr and ("write a new script" in done.stderr) == bool(error) and "patched" not in done.stdout, done)
 
 
-def test_only_its_owner_can_read_a_saved_script(tmp_path):
+def test_only_its_owner_can_read_a_saved_script():
     m = server()
     fill(m, {})
     delete_namespace(m, {})
-    script = tmp_path / "restore.sh"
+    script = Path(m.folder, "restore.sh")
     with script.open("w") as out:
         script.chmod(0o644)
         subprocess.run([programs.KEDGECTL, "undelete", SHOP, "--script", f"--endpoints={m.endpoint}"], stdout=out, check=True,
