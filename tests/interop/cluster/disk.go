@@ -25,7 +25,7 @@ func (n *Node) MountTmpfs() error {
 	return unix.Mount("tmpfs", n.Data(), "tmpfs", 0, fmt.Sprintf("size=%d,mode=700", diskBytes))
 }
 
-// MountExt4 gives the member a file system that Freeze can freeze.
+// MountExt4 gives the member a file system for Freeze and FillExt4. Its image is a deleted file next to the data directory.
 func (n *Node) MountExt4() error {
 	file := filepath.Join(n.home, "disk")
 	if err := os.Mkdir(n.Data(), 0o700); err != nil {
@@ -37,7 +37,7 @@ func (n *Node) MountExt4() error {
 	if err := run("mount", "-o", "loop,noinit_itable", file, n.Data()); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(filepath.Join(n.Data(), "lost+found")), os.Chmod(n.Data(), 0o700))
+	return errors.Join(os.Remove(file), os.Remove(filepath.Join(n.Data(), "lost+found")), os.Chmod(n.Data(), 0o700))
 }
 
 // Unmount detaches the member's file system.
@@ -58,6 +58,26 @@ func (n *Node) Fill() (heal func() error, err error) {
 		}
 	}
 	return nil, err
+}
+
+// FillExt4 gives all free space to a file without a name. A mounted ext4 cannot shrink.
+func (n *Node) FillExt4() (heal func() error, err error) {
+	ballast, err := os.OpenFile(n.Data(), os.O_WRONLY|unix.O_TMPFILE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	for size, step := int64(0), int64(diskBytes); step >= 1024; {
+		switch err := unix.Fallocate(int(ballast.Fd()), 0, size, step); err {
+		case nil:
+			size += step
+		case unix.ENOSPC:
+			step /= 2
+		case unix.EINTR:
+		default:
+			return nil, errors.Join(err, ballast.Close())
+		}
+	}
+	return ballast.Close, nil
 }
 
 // Freeze blocks all writes to the member's ext4. A helper process thaws it when

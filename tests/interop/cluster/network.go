@@ -22,7 +22,8 @@ import (
 // kernel, and is put together to any shape of partition.
 type Network struct {
 	bridge string
-	subnet string // "10.x.y."
+	subnet string   // "10.x.y."
+	delay  *os.File // the TUN device, after Delay
 
 	mu    sync.Mutex
 	names []string
@@ -88,6 +89,11 @@ func (w *Network) host(number int) (string, []string, error) {
 		"-n " + name + " link set lo up",
 	} {
 		if err := ip(strings.Fields(command)...); err != nil {
+			return "", nil, err
+		}
+	}
+	if w.delay != nil {
+		if err := ip("link", "set", outside, "type", "bridge_slave", "isolated", "on"); err != nil {
 			return "", nil, err
 		}
 	}
@@ -165,4 +171,7 @@ func (w *Network) Close() {
 		}
 	}
 	_ = ip("link", "del", w.bridge)
+	if w.delay != nil {
+		w.delay.Close()
+	}
 }

@@ -26,8 +26,6 @@ var (
 	joining = &cause{append([]string{"member-not-started", "not-joined"}, absent...), []string{"exit status 1"}}
 	removed = &cause{absent, []string{"exit status 0"}}
 	cutOff  = &cause{findings: []string{"network-partition", "member-without-leader", "no-leader"}}
-	// A member runs on its old data until it reaches the restored one.
-	restoring = &cause{findings: []string{"restore-waiting", "restore-overtaken", "history-conflict"}}
 	// A stop that waits for the disk ends with SIGKILL.
 	slow = &cause{[]string{"slow-disk", "slow-writes"}, []string{"signal: killed"}}
 	// A member cannot start on a full disk.
@@ -123,7 +121,10 @@ func (s *site) slowDisks(r *round, random *rand.Rand) (func() error, error) {
 func (s *site) fillDisks(r *round, random *rand.Rand) (func() error, error) {
 	hosts := pick(r.members, random)
 	say("full disks on %v", hosts)
-	return r.onEach(hosts, full, func(h *host) (func() error, error) { return h.Fill() })
+	if s.disk {
+		return r.onEach(hosts, full, (*host).FillExt4)
+	}
+	return r.onEach(hosts, full, (*host).Fill)
 }
 
 func (s *site) breakBucket(_ *round, random *rand.Rand) (func() error, error) {
@@ -136,14 +137,14 @@ func (s *site) breakBucket(_ *round, random *rand.Rand) (func() error, error) {
 	return s.bucket.start, nil
 }
 
-// loseDisk ends with the runbook's remedy, unless the round restores the cluster anyway.
+// loseDisk ends with the runbook's remedy.
 func (s *site) loseDisk(r *round, _ *rand.Rand) (func() error, error) {
 	h, id := r.victim, r.victim.ID()
 	say("%s loses its disk", h)
 	r.blame(h, joining)
 	return func() error {
 		if r.operation == restore {
-			return nil
+			return s.replaceAfterRestore(r, h)
 		}
 		return s.replace(h, id)
 	}, h.wipe("data")

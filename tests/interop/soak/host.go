@@ -45,6 +45,9 @@ func (s *site) newHost() (*host, error) {
 			h.supervise()
 		}
 	}()
+	if s.disk {
+		return h, n.MountExt4()
+	}
 	return h, n.MountTmpfs()
 }
 

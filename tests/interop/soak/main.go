@@ -2,7 +2,7 @@
 // real clients, while a seeded schedule overlaps faults with the operations of
 // the runbook. docs/internals/simulation.md describes what it checks.
 //
-//	soak -seed 1 -duration 1h -old build/released/106698b3/kedge
+//	soak -seed 1 -duration 1h -old build/released/d7636ac4/kedge
 //	soak -rounds restore+full-disk,crash+partition
 package main
 
@@ -30,7 +30,7 @@ type options struct {
 	nodes                          int
 	bin, old, apiserver, versitygw string
 	results, scratch               string
-	isolated                       bool
+	disk, isolated                 bool
 }
 
 func parse() (*options, error) {
@@ -39,6 +39,7 @@ func parse() (*options, error) {
 	flag.DurationVar(&o.duration, "duration", time.Hour, "time after which no further round starts")
 	flag.StringVar(&o.rounds, "rounds", "", "run only these rounds, such as restore+full-disk,crash+partition")
 	flag.IntVar(&o.nodes, "nodes", 40, "number of nodes in the Kubernetes load")
+	flag.BoolVar(&o.disk, "disk", false, "keep the data on ext4, in images on the disk that holds -results, instead of on tmpfs")
 	flag.StringVar(&o.bin, "bin", "build", "directory with kedge, kedgectl and kedgeutl")
 	flag.StringVar(&o.old, "old", "", "an older kedge to start on; the first round then upgrades it")
 	flag.StringVar(&o.apiserver, "apiserver", "kube-apiserver", "the kube-apiserver program")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -46,12 +45,6 @@ func (s *site) replaceHost(r *round) error {
 	h.disable(h.kill)
 	if err := errors.Join(h.wipe("data"), h.wipe("etc"), h.install(s.path("prod/members", h.Name), false)); err != nil {
 		return err
-	}
-	renewed := s.path(s.lastRenewal(), "members", h.Name)
-	if _, err := os.Stat(renewed); err == nil {
-		if err := h.install(renewed, false); err != nil {
-			return err
-		}
 	}
 	h.start()
 	return s.replace(h, id)
@@ -107,29 +100,16 @@ func (s *site) remove(r *round, h *host) error {
 	return os.RemoveAll(s.path("prod/members", h.Name))
 }
 
-// lastRenewal returns the directory of the newest certificates. Before the first renewal, it does not exist.
-func (s *site) lastRenewal() string {
-	renewals, _ := filepath.Glob(s.path("prod/renewal-*"))
-	last := 0
-	for _, path := range renewals {
-		var number int
-		_, _ = fmt.Sscanf(filepath.Base(path), "renewal-%d", &number)
-		last = max(last, number)
-	}
-	return fmt.Sprint("prod/renewal-", last)
-}
-
 func (s *site) renew(*round) error {
 	if _, err := s.utl("init", "prod", "--renew"); err != nil {
 		return err
 	}
-	directory := s.lastRenewal()
-	return errors.Join(s.distribute(directory), s.giveToClients(directory+"/admin"))
+	return errors.Join(s.distribute(), s.giveToClients("prod/admin"))
 }
 
-func (s *site) distribute(directory string) (err error) {
+func (s *site) distribute() (err error) {
 	for _, h := range s.members() {
-		err = errors.Join(err, h.install(s.path(directory, "members", h.Name), false, "ca.crt", "member.crt", "member.key"))
+		err = errors.Join(err, h.install(s.path("prod/members", h.Name), false, "ca.crt", "member.crt", "member.key"))
 	}
 	return err
 }
@@ -142,7 +122,7 @@ func (s *site) rotateCA(*round) error {
 				err = s.clients.kubernetes.restart()
 			}
 		} else if err == nil && i < 4 {
-			err = s.distribute("prod")
+			err = s.distribute()
 		}
 		if err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -50,29 +51,33 @@ func (s *site) restore(r *round) error {
 	s.clients.stopWatches()
 	past.CutWatches()
 	s.clients.check(past.Seen())
-	out, err := s.insist("kedgeutl", arguments...)
-	if err != nil {
-		return err
-	}
-	revision, bumped := numberIn(out, restoredRevision), numberIn(out, continuedRevision)
-	dropped := past.Dropped(revision)
-	say("restored revision %d on %s, which drops %d acknowledged writes", revision, first, dropped)
-	s.counts.add("acknowledged writes that restores dropped", dropped)
-	switch {
-	case revision < before || (r.toTime && revision >= after):
-		s.failures.add("%s: the writes at %s have revisions %d and %d, but the restore says: %s", r, point, before, after, out)
-	case dropped > 0 && !r.toTime && !strings.Contains(out, "leaves out the later writes") && !r.affects(first):
-		s.failures.add("%s: the restore drops %d acknowledged writes without a warning: %s", r, dropped, out)
-	}
 	for attempt := 1; ; attempt++ {
-		overtaken, err := s.startRestored(r, first, members)
+		out, err := s.insist("kedgeutl", arguments...)
 		if err != nil {
 			return err
 		}
-		if !overtaken {
-			break
+		revision, bumped := numberIn(out, restoredRevision), numberIn(out, continuedRevision)
+		dropped := past.Dropped(revision)
+		say("restored revision %d on %s (to a time: %t), which drops %d acknowledged writes", revision, first, r.toTime, dropped)
+		switch {
+		case revision < before || (r.toTime && revision >= after):
+			s.failures.add("%s: the writes at %s have revisions %d and %d, but the restore says: %s", r, point, before, after, out)
+		case dropped > 0 && !r.toTime && !strings.Contains(out, "leaves out the later writes"):
+			s.failures.add("%s: the restore drops %d acknowledged writes without a warning: %s", r, dropped, out)
 		}
-		if attempt > 1 || len(r.faults) == 0 {
+		stopWriting := s.writeEarly(r, first)
+		overtaken, err := s.startRestored(r, first, members)
+		early := stopWriting()
+		switch {
+		case err != nil:
+			return err
+		case !overtaken:
+			r.restored.Store(true)
+			s.counts.add("acknowledged writes that restores dropped", dropped)
+			return s.resume(first, revision, bumped, early)
+		case len(early) > 0:
+			return fmt.Errorf("the restore was overtaken after it had acknowledged %d writes", len(early))
+		case attempt > 1 || len(r.faults) == 0:
 			return errors.New("the restore was overtaken without a fault")
 		}
 		say("the other members have elected a leader, so the restore is repeated")
@@ -80,23 +85,66 @@ func (s *site) restore(r *round) error {
 		for _, h := range members {
 			h.stop()
 		}
-		if out, err = s.insist("kedgeutl", arguments...); err != nil {
-			return err
-		}
-		revision, bumped = numberIn(out, restoredRevision), numberIn(out, continuedRevision)
 	}
-	rows, err := s.readAll(first, bumped)
+}
+
+const earlyKey = "/early"
+
+// writeEarly is a client that does not wait for the end of the restore. stop returns the revisions of its acknowledged writes.
+func (s *site) writeEarly(r *round, h *host) (stop func() []int64) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	var revisions []int64
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		every(ctx, 20*time.Millisecond, func() {
+			if response, err := pb.NewKVClient(h.Conn()).Put(ctx, &pb.PutRequest{Key: []byte(earlyKey)}); err == nil {
+				revisions = append(revisions, response.Header.Revision)
+				r.restored.Store(true)
+			}
+		})
+	})
+	return func() []int64 {
+		cancel()
+		writing.Wait()
+		return revisions
+	}
+}
+
+// resume checks the restored keys, and starts a new history, which must have the early writes.
+func (s *site) resume(h *host, revision, bumped int64, early []int64) error {
+	rows, err := s.readAll(h, bumped)
 	if err != nil {
 		return err
 	}
-	return errors.Join(past.CheckRestored(revision, rows), s.clients.start(bumped, rows))
+	err = s.clients.history.CheckRestored(revision, rows)
+	err = errors.Join(err, s.clients.start(bumped, rows))
+	for _, written := range early {
+		s.clients.history.AddForeignWrite(earlyKey, written)
+	}
+	s.counts.add("writes while members joined a restore", len(early))
+	return err
+}
+
+// replaceAfterRestore replaces a member that lost its disk after it had joined the restored cluster. Before that, it needs no help.
+func (s *site) replaceAfterRestore(r *round, h *host) error {
+	var m listedMember
+	err := s.until("the restored cluster", patience, func() (err error) {
+		if !r.restored.Load() {
+			return errors.New("it does not serve")
+		}
+		m, err = s.listed(h)
+		return err
+	})
+	if err != nil || s.until(h.Name, 15*time.Second, func() error { return h.WaitReady(s.ctx, time.Second) }) == nil {
+		return err
+	}
+	return s.replace(h, m.ID)
 }
 
 // startRestored starts the members in the runbook's order, and waits until the cluster is healthy or has overtaken the restore.
 func (s *site) startRestored(r *round, first *host, members []*host) (overtaken bool, err error) {
 	for _, h := range members {
 		r.blame(h, joining)
-		r.blame(h, restoring)
 	}
 	first.start()
 	err = s.until("the restored member", patience, func() error {
@@ -108,10 +156,10 @@ func (s *site) startRestored(r *round, first *host, members []*host) (overtaken 
 	if err != nil {
 		return false, err
 	}
+	for _, h := range members {
+		h.start()
+	}
 	err = s.until("the members to join the restored one", patience, func() error {
-		for _, h := range members {
-			h.start()
-		}
 		out, err := s.ctl("status", "--wait", "--wait-timeout=30s")
 		if overtaken = strings.Contains(out, "will not take effect"); overtaken {
 			return nil

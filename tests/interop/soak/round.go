@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kedge/tests/interop/cluster"
@@ -29,7 +30,8 @@ type round struct {
 	spared  *host
 	victim  *host // the only member that may lose its data
 
-	faulty sync.WaitGroup // the faults that have not ended
+	faulty   sync.WaitGroup // the faults that have not ended
+	restored atomic.Bool    // the restored cluster serves
 
 	mu     sync.Mutex
 	causes map[*host][]*cause
@@ -79,11 +81,6 @@ func (r *round) blamed(test func(*host, *cause) bool) bool {
 	return false
 }
 
-// affects reports whether the member may have missed the last writes before it was stopped.
-func (r *round) affects(h *host) bool {
-	return slices.Contains(r.faults, crash) || r.blamed(func(other *host, c *cause) bool { return other == h && c != stopped })
-}
-
 func (r *round) explainsExit(h *host, how string) bool {
 	how = strings.TrimSuffix(how, " (core dumped)")
 	return r.blamed(func(other *host, c *cause) bool { return other == h && slices.Contains(c.exits, how) })
@@ -122,9 +119,6 @@ func (s *site) play(r *round) error {
 	// The operation starts at 8 s, so a fault starts shortly before it or during its first steps.
 	for i, f := range r.faults {
 		delay, length, random := between(random, 0, 16), between(random, 20, 40), rand.New(rand.NewPCG(r.seed, uint64(i+1)))
-		if r.operation == restore && (f == lostDisk || f == corruption) {
-			delay /= 3 // a restored cluster has only one copy of its data at first
-		}
 		if f == lostDisk {
 			length /= 2
 		}
@@ -145,9 +139,16 @@ func (s *site) play(r *round) error {
 		return err
 	}
 	s.round.Store(nil)
+	// The first round may upgrade from 0.2.0, which cannot renew that many leases.
+	if s.holder == nil {
+		if err := s.startHolder(); err != nil {
+			return err
+		}
+	}
 	s.sleep(calmTime)
+	s.holder.check()
 	revision, err := s.verify()
-	return errors.Join(err, s.limitHistory(), s.takeSample(revision))
+	return errors.Join(err, s.checkDistance(), s.limitHistory(), s.takeSample(revision))
 }
 
 func (s *site) suffer(r *round, f *fault, random *rand.Rand, delay, length time.Duration) error {

@@ -15,6 +15,9 @@ import (
 	"kedge/tests/interop/cluster"
 )
 
+// roundTrip is the distance between members, as between the zones of a region.
+const roundTrip = 2 * time.Millisecond
+
 // site is the cluster with everything around it.
 type site struct {
 	*options
@@ -26,6 +29,7 @@ type site struct {
 	launcher *cluster.Launcher // for the processes that are not members
 	bucket   *bucket
 	clients  *clients
+	holder   *holder
 	round    atomic.Pointer[round]
 	failures failures
 	counts   counts
@@ -70,14 +74,16 @@ func (s *site) sleep(d time.Duration) bool {
 
 // settings turn on what kedgeutl init leaves off. Everything periodic runs far more often than by default.
 const settings = `
-audit-log: "HOME/audit.log"
-audit-log-max: "8MiB"
-backup-keep: "last=3"
-scrub-interval: "3m"
-snapshot-count: 2000
-enable-distributed-tracing: true
-distributed-tracing-address: "COLLECTOR"
-distributed-tracing-sampling-rate: 10000
+  audit-log: /HOME/audit.log
+  audit-log-max: 8MiB
+  backup-schedule: 2m
+  backup-log: 5s
+  backup-keep: last=3
+  scrub-interval: 3m
+  snapshot-count: 2000
+  enable-distributed-tracing: true
+  distributed-tracing-address: %q
+  distributed-tracing-sampling-rate: 10000
 `
 
 // setUp follows docs/guides/production.md, and then enables authentication.
@@ -89,6 +95,9 @@ func (s *site) setUp() (err error) {
 		return err
 	}
 	s.cleanups = append(s.cleanups, s.network.Close)
+	if err := s.network.Delay(roundTrip); err != nil {
+		return err
+	}
 	s.cluster = cluster.Configured(s.results, s.network, &s.identity)
 	collector, err := s.startCollector()
 	if err != nil {
@@ -112,10 +121,14 @@ func (s *site) setUp() (err error) {
 	if _, err := s.utl(arguments...); err != nil {
 		return err
 	}
+	if err := s.configure(collector); err != nil {
+		return err
+	}
 	for _, h := range s.hosts {
-		if err := s.configure(h, collector); err != nil {
+		if err := h.install(s.path("prod/members", h.Name), true); err != nil {
 			return err
 		}
+		h.start()
 	}
 	if err := s.giveToClients("prod/admin"); err != nil {
 		return err
@@ -132,22 +145,18 @@ func (s *site) setUp() (err error) {
 	return s.startFirstClients()
 }
 
-// configure edits a member's files in prod, and starts the member.
-func (s *site) configure(h *host, collector string) error {
-	file := s.path("prod/members", h.Name, "kedge.yaml")
+// configure adds the settings to cluster.yaml, which ends with those of kedgeutl init.
+func (s *site) configure(collector string) error {
+	file := s.path("prod/cluster.yaml")
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	edits := strings.NewReplacer(`"@hourly"`, `"2m"`, `"30s"`, `"5s"`, `"HOME`, `"/HOME`, "COLLECTOR", collector)
-	if err := os.WriteFile(file, []byte(edits.Replace(string(text)+settings)), 0o600); err != nil {
+	if err := os.WriteFile(file, fmt.Appendf(text, settings, collector), 0o600); err != nil {
 		return err
 	}
-	if err := h.install(filepath.Dir(file), true); err != nil {
-		return err
-	}
-	h.start()
-	return nil
+	_, err = s.utl("init", "prod", "--update")
+	return err
 }
 
 func (s *site) enter(h *host) {

@@ -59,6 +59,25 @@ func (s *site) verify() (int64, error) {
 	return revision, s.until("a restore to the live hash", time.Minute, func() error { return s.compareBackup(revision - 1000) })
 }
 
+// checkDistance measures the round trips between the members.
+func (s *site) checkDistance() error {
+	var times []time.Duration
+	members := s.members()
+	for i := range 5 * len(members) {
+		took, err := s.network.RoundTrip(members[i%len(members)].Node, members[(i+1)%len(members)].Node)
+		if err != nil {
+			return err
+		}
+		times = append(times, took.Round(10*time.Microsecond))
+	}
+	slices.Sort(times)
+	say("round trips between members take at least %s, with a median of %s", times[0], times[len(times)/2])
+	if times[0] < roundTrip {
+		return fmt.Errorf("the members are less than %s apart", roundTrip)
+	}
+	return nil
+}
+
 // compareBackup restores the last backup with its archive, which must reach a revision.
 func (s *site) compareBackup(atLeast int64) error {
 	directory := filepath.Join(s.scratch, "restored")
