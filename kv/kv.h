@@ -94,6 +94,7 @@ void kv_check(const struct kv *kv, bool whole);
 
 struct kv_stats {
     uint64_t applied_index, applied_term;                /* of the last entry applied */
+    uint64_t members_since;                              /* no later entry has changed the membership */
     uint64_t stored_index, stored_term;                  /* of the last batch that the backend made durable */
     int64_t revision;                                    /* current */
     int64_t compact_revision;                            /* -1 = never compacted */

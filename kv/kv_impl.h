@@ -59,6 +59,7 @@ struct kv {
     int64_t compact_revision; /* -1 = never compacted */
     int64_t loaded_revision;  /* when the index was loaded; it knows nothing of earlier leases */
     uint64_t applied_index, applied_term;
+    uint64_t members_since; /* as in kv_stats */
     uint64_t stored_index, stored_term;
     struct index_digest stored_digest; /* of the committed records, less those of finished compactions */
 

@@ -16,6 +16,7 @@
     X(NOT_JOINED, "not-joined", CRITICAL, "no-leader")                                                                 \
     X(CORRUPT_ALARM, "corrupt-alarm", CRITICAL, "data-corruption-corrupt-alarm")                                       \
     X(DATA_DIFFERS, "data-differs", CRITICAL, "members-have-different-data")                                           \
+    X(VOTERS_DIFFER, "voters-differ", CRITICAL, "members-list-different-voters")                                       \
     X(NOSPACE_ALARM, "nospace-alarm", CRITICAL, "no-space-database-space-exceeded")                                    \
     X(AUDIT_LOG_BLOCKED, "audit-log-blocked", CRITICAL, "audit-log-blocked")                                           \
     X(CORRUPT_FILES, "corrupt-files", CRITICAL, "corrupt-files-and-repairs")                                           \

@@ -1,4 +1,4 @@
-/* The rule for members that have different histories. */
+/* The rules for members that have different histories, or different voters within one. */
 #include "base/text/shell.h"
 #include "core/health/histories.h"
 #include "core/health/rules.h"
@@ -116,6 +116,43 @@ static void check_overtaken_restore(struct report *report)
     }
 }
 
+/* Members respond at different moments, so only lists that held at a common index prove a difference. */
+static bool voters_differ(const Kedgepb__Vitals *a, const Kedgepb__Vitals *b)
+{
+    const bool one_history =
+        a->history != NULL && b->history != NULL && a->history->id != 0 && a->history->id == b->history->id;
+    if (!one_history || a->n_voters == 0 || b->n_voters == 0 || a->voters_since > b->applied ||
+        b->voters_since > a->applied) {
+        return false;
+    }
+    return a->n_voters != b->n_voters || memcmp(a->voters, b->voters, a->n_voters * sizeof a->voters[0]) != 0;
+}
+
+static void check_voters(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    view_each(member, view)
+    {
+        struct member_set members = view_select(view, NULL);
+        view_each(other, view)
+        {
+            if (voters_differ(member->vitals, other->vitals)) {
+                member_set_add(&members, other);
+            }
+        }
+        if (members.count > 0) {
+            const char *text =
+                view_printf(view, "%s disagrees with %s about which members vote, so two leaders could accept writes.",
+                            member->name, view_names(view, members));
+            member_set_add(&members, member);
+            report_finding(report, FINDING_VOTERS_DIFFER, members, text,
+                           "compare `kedgectl member list` at each member; stop the one with the wrong list, and run "
+                           "`kedgectl member replace` for it");
+            return;
+        }
+    }
+}
+
 void check_histories(struct report *report)
 {
     const struct cluster_view *view = report->view;
@@ -123,6 +160,7 @@ void check_histories(struct report *report)
     if (histories.count < 2) {
         check_waiting_restore(report);
         check_overtaken_restore(report);
+        check_voters(report);
         return;
     }
     struct member_set members = view_select(view, NULL);

@@ -314,8 +314,10 @@ static Kedgepb__Integrity *report_integrity(const struct vitals *v, struct arena
     return out;
 }
 
-static void report_links(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
+static void report_members(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
 {
+    kv_conf_state(core_kv(v->core), arena, &out->voters, &out->n_voters, &(uint64_t *){NULL}, &(size_t){0});
+    out->voters_since = kv_stats(core_kv(v->core)).members_since;
     size_t count;
     const struct kv_member *members = kv_members(core_kv(v->core), &count);
     out->links = arena_alloc(arena, (count + 1) * sizeof *out->links);
@@ -518,7 +520,7 @@ Kedgepb__Vitals *vitals_report(const struct vitals *v, struct arena *arena)
     out->history = core_history_describe(v->core, arena);
     out->conflicts = core_history_conflicts(v->core, arena, &out->n_conflicts);
     out->hash_difference = hash_difference(v, arena);
-    report_links(v, arena, out);
+    report_members(v, arena, out);
     report_alarms(v, arena, out);
     report_events(v, arena, out);
     report_seconds(v, arena, out);

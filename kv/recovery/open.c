@@ -106,6 +106,7 @@ static int load_position(struct opening *o, struct backend_read *read)
         return o->error;
     }
     kv->applied_index = kv->stored_index = index.len == 0 ? 0 : get_be64(index.data);
+    kv->members_since = kv->applied_index;
     kv->applied_term = kv->stored_term = term.len == 0 ? 0 : get_be64(term.data);
     if (CANARY(APPLIED_TWICE) && kv->applied_index > 20) {
         kv->applied_index = --kv->stored_index;
@@ -347,6 +348,7 @@ struct kv_stats kv_stats(const struct kv *kv)
     const struct backend_stats backend = backend_stats(kv->backend);
     const struct storage_usage usage = storage_quota_usage(backend, kv->config.quota_bytes);
     return (struct kv_stats){
+        .members_since = kv->members_since,
         .applied_index = kv->applied_index,
         .applied_term = kv->applied_term,
         .stored_index = kv->stored_index,

@@ -371,6 +371,18 @@ static const char *cause_connectivity(enum finding_kind kind)
     }
 }
 
+/* C lacks a voter. */
+static void give_voters(void)
+{
+    static uint64_t voters[] = {FIRST_ID + A, FIRST_ID + B, FIRST_ID + C};
+    for (size_t i = A; i <= C; i++) {
+        give_history(i, 1, KV_LINEAGE_BOOTSTRAP, NOW - DAY, 3);
+        m[i].vitals.voters = voters + (i == C);
+        m[i].vitals.n_voters = 3 - (i == C);
+        m[i].vitals.voters_since = m[i].vitals.applied;
+    }
+}
+
 static const char *cause_storage(enum finding_kind kind)
 {
     switch (kind) {
@@ -383,6 +395,9 @@ static const char *cause_storage(enum finding_kind kind)
         m[A].vitals.hash_difference->n_members = 1;
         m[A].vitals.hash_difference->backed = true;
         return "critical/c The data of c differs from that of a";
+    case FINDING_VOTERS_DIFFER:
+        give_voters();
+        return "critical/ca a disagrees with c about which members vote";
     case FINDING_NOSPACE_ALARM:
         raise_alarm(FIRST_ID + C, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
         m[C].vitals.size = 1990000000;
@@ -647,6 +662,17 @@ static void test_the_caller_finds_histories_that_do_not_know_of_each_other(void 
     give_history(A, 1, KV_LINEAGE_UPGRADE, NOW - DAY, 3);
     give_history(C, 2, KV_LINEAGE_RESTORE, NOW, 3);
     expect("history-conflict/critical/ac", "History 2 runs on c, was restored");
+}
+
+static void test_voters_are_compared_only_at_a_common_index(void **state)
+{
+    (void)state;
+    give_voters();
+    m[C].vitals.voters_since = --m[C].vitals.applied;
+    expect("", "Healthy");
+    give_voters();
+    m[C].vitals.n_voters = 0; /* an older release */
+    expect("", "Healthy");
 }
 
 static void test_the_advice_has_the_commands_to_keep_either_history(void **state)
@@ -1037,6 +1063,7 @@ int main(void)
         cmocka_unit_test(test_the_guide_has_every_kind_and_alert),
         cmocka_unit_test_setup(test_either_side_alone_reports_both_histories, set_up),
         cmocka_unit_test_setup(test_the_caller_finds_histories_that_do_not_know_of_each_other, set_up),
+        cmocka_unit_test_setup(test_voters_are_compared_only_at_a_common_index, set_up),
         cmocka_unit_test_setup(test_the_advice_has_the_commands_to_keep_either_history, set_up),
         cmocka_unit_test_setup(test_all_findings_are_reported_most_severe_first, set_up),
         cmocka_unit_test_setup(test_nobody_is_told_to_start_a_running_member, set_up),
