@@ -23,6 +23,7 @@ ENTER = ["nsenter", "--net", "--mount"] + (["--user", "--preserve-credentials"] 
 UNSHARE = ["unshare", "--net", "--mount", "--propagation", "private"]
 
 SSH = """#!/bin/sh
+while [ "${{1#-o}}" != "$1" ]; do shift; done
 [ "$1" != -n ] || {{ shift; exec </dev/null; }}
 host=${{1#root@}}
 shift

@@ -26,9 +26,14 @@ quote() {
     printf "'%s'" "$(printf %s "$1" | sed "s/'/'\\\\''/g")"
 }
 
+# A dead host may drop packets, and ssh would then wait silently for minutes.
+connect() {
+    ssh -oConnectTimeout=15 -oServerAliveInterval=15 "$@"
+}
+
 # on HOST COMMAND...: without -n, ssh would read the commands that follow.
 on() {
-    ssh -n "root@$1" "$(shift && printf %s "$*")"
+    connect -n "root@$1" "$(shift && printf %s "$*")"
 }
 
 # holds HOST CONDITION: ends the run if the host is unreachable, because silence is not a no.
@@ -192,7 +197,7 @@ check_edits() {
 # send NAME HOST COMMANDS: runs the commands in a temporary copy of the member's files, which never has bootstrap/pending.
 send() {
     check_unchanged
-    tar -cC "members/$1" --owner=kedge --group=kedge ca.crt member.crt member.key kedge.yaml kedge.env | ssh "root@$2" "set -e
+    tar -cC "members/$1" --owner=kedge --group=kedge ca.crt member.crt member.key kedge.yaml kedge.env | connect "root@$2" "set -e
         [ -d $config_dir ] || install -d -o kedge -g kedge -m 700 $config_dir
         new=\$(mktemp -d $config_dir/.new.XXXXXX)
         trap 'rm -r \$new' EXIT
@@ -289,6 +294,7 @@ retire() {
 }
 
 retire_if_reachable() {
+    echo "Trying to reach the old host $1."
     if ! read_host "$1"; then
         remind "If the old member's host $1 returns, run there: systemctl disable --now kedge"
     elif is_old_host "$2"; then
