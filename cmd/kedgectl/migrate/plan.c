@@ -134,7 +134,7 @@ static void check_disk(struct planner *p, const struct plan_member *m)
     if (!m->local) {
         ADD(p, PLAN_UNCHECKED, "disk", m,
             "free disk space. It needs %s (%" PRIu64 " bytes), or up to %s with --etcd-readable and values of 2 to 10 "
-                                                     "KB; run this check on its machine with --data-dir",
+            "KB; run this check on its machine with --data-dir",
             human_bytes(p->arena, needed), needed, human_bytes(p->arena, most));
     } else if (m->free_bytes < needed) {
         ADD(p, PLAN_BLOCKER, "disk", m,
@@ -210,7 +210,8 @@ static void add_replacements(struct planner *p, bool leader)
         const struct plan_member *m = &p->cluster->members[i];
         if (!m->kedge && m->leader == leader) {
             STEP(p, m,
-                 "Stop etcd on %s%s and start kedge with the same flags. Wait until `kedgectl endpoint health "
+                 "Stop etcd on %s%s and start kedge with the same flags, as in docs/guides/migrating-from-etcd.md. "
+                 "Wait until `kedgectl endpoint health "
                  "--cluster` succeeds, and check that `kedgectl endpoint hashkv --cluster` shows equal hashes.",
                  m->name, leader ? " (the leader)" : "");
         }

@@ -276,7 +276,8 @@ static const char *load(struct loading *l)
     }
     return *c->data_dir == '/'
                ? NULL
-               : "data-dir must be an absolute path, because the member may run in another directory than this command";
+               : "data-dir must be an absolute path, because the member may run in another directory than this "
+                 "command. If only its systemd unit sets the name or the data directory, add both to these settings";
 }
 
 /* Variables and manifests do not show the member's user, or whether it runs kedge. */
