@@ -69,6 +69,8 @@ func (s *site) restore(r *round) error {
 		overtaken, err := s.startRestored(r, first, members)
 		early := stopWriting()
 		switch {
+		case err != nil && attempt == 1 && len(early) == 0 && r.blamed(func(h *host, c *cause) bool { return h == first && c == corrupt }):
+			say("the only copy of the restored data was corrupted before it served, so the restore is repeated")
 		case err != nil:
 			return err
 		case !overtaken:
@@ -79,8 +81,9 @@ func (s *site) restore(r *round) error {
 			return fmt.Errorf("the restore was overtaken after it had acknowledged %d writes", len(early))
 		case attempt > 1 || len(r.faults) == 0:
 			return errors.New("the restore was overtaken without a fault")
+		default:
+			say("the other members have elected a leader, so the restore is repeated")
 		}
-		say("the other members have elected a leader, so the restore is repeated")
 		r.faulty.Wait()
 		for _, h := range members {
 			h.stop()
