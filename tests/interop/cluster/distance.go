@@ -24,7 +24,7 @@ func (w *Network) Delay(roundTrip time.Duration) (err error) {
 	return errors.Join(set("ip_forward", "1"), set("conf/"+w.bridge+"/proxy_arp", "1"), set("neigh/"+w.bridge+"/proxy_delay", "0"),
 		set("conf/all/rp_filter", "0"), set("conf/"+name+"/rp_filter", "0"),
 		ip("link", "set", w.bridge, "address", "02:00:00:00:00:fe"), // it would otherwise change when a port is added
-		ip("link", "set", name, "txqueuelen", "10000", "up"),
+		ip("link", "set", name, "mtu", fmt.Sprint(maxPacketBytes), "txqueuelen", "10000", "up"),
 		ip("route", "add", "default", "dev", name, "table", "1"), ip("rule", "add", "iif", w.bridge, "lookup", "1"))
 }
 

@@ -93,7 +93,10 @@ func (w *Network) host(number int) (string, []string, error) {
 		}
 	}
 	if w.delay != nil {
-		if err := ip("link", "set", outside, "type", "bridge_slave", "isolated", "on"); err != nil {
+		// With small packets, a member that catches up fills the one queue that all members share.
+		mtu := fmt.Sprint(maxPacketBytes)
+		if err := errors.Join(ip("link", "set", outside, "mtu", mtu, "type", "bridge_slave", "isolated", "on"),
+			ip("-n", name, "link", "set", inside, "mtu", mtu)); err != nil {
 			return "", nil, err
 		}
 	}
