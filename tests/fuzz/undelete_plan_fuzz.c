@@ -35,7 +35,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     plan.script = true;
     plan_select(&plan);
     plan_list_needs(&plan);
-    plan_decide(&plan);
+    plan_settle(&plan);
     plan_print(&out, &plan);
     for (const struct plan_note *note = plan.notes; note != NULL; note = note->next) {
         buffer_printf(&out, "%s", note->text != NULL ? note->text : "");

@@ -120,7 +120,7 @@ static int make_plan(struct object_source *s, struct plan *p)
     }
     plan_list_needs(p);
     status = status != CLI_OK ? status : add_objects(s, p, is_needed);
-    plan_decide(p);
+    plan_settle(p);
     return status;
 }
 

@@ -2,7 +2,7 @@
  * no I/O. docs/reference/undelete-rules.md lists its rules.
  *
  * Add the objects that may have been deleted with the selection, and call plan_select. Then add those that
- * plan_may_run_job and plan_needs ask for, and call plan_decide. Everything but the maps is in the arena. */
+ * plan_may_run_job and plan_needs ask for, and call plan_settle. Everything but the maps is in the arena. */
 #ifndef CMD_KEDGECTL_UNDELETE_OBJECTS_PLAN_H
 #define CMD_KEDGECTL_UNDELETE_OBJECTS_PLAN_H
 
@@ -40,7 +40,7 @@ struct plan_object {
     struct bytes key;
     struct object_id id;
     int64_t created;
-    struct json_tree *past;       /* at the chosen revision; plan_decide edits it for kubectl */
+    struct json_tree *past;       /* at the chosen revision; plan_settle edits it for kubectl */
     const struct json_tree *last; /* when it was last deleted, if plan_needs_last; NULL = not known */
     const struct json_tree *live;
     const char *error; /* why `past` is missing or incomplete */
@@ -102,7 +102,7 @@ bool plan_needs_last(const struct plan *p, const struct plan_object *o);
 /* Call it once `last` is set, and before plan_needs. */
 void plan_list_needs(struct plan *p);
 bool plan_needs(const struct plan *p, struct object_id id);
-void plan_decide(struct plan *p);
+void plan_settle(struct plan *p);
 
 /* Appends the objects as lines of JSON, or a shell script that creates them and takes the steps. */
 void plan_print(struct buffer *out, const struct plan *p);

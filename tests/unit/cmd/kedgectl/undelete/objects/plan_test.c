@@ -67,7 +67,7 @@ static void decide(void)
     struct buffer out = {0};
     plan.script = true;
     plan_select(&plan);
-    plan_decide(&plan);
+    plan_settle(&plan);
     buffer_printf(&out, "order:");
     for (size_t i = 0; i < plan.counts[PLAN_CREATE]; i++) {
         buffer_printf(&out, " %s", resource_word(&arena, plan.order[i]->id.name));

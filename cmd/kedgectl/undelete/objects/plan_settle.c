@@ -225,7 +225,7 @@ static int by_order(const void *a, const void *b)
     return x->created != y->created ? (x->created < y->created ? -1 : 1) : bytes_compare(x->key, y->key);
 }
 
-void plan_decide(struct plan *p)
+void plan_settle(struct plan *p)
 {
     for (struct plan_object *o = p->objects; o != NULL; o = o->next) {
         gather_facts(p, o);
