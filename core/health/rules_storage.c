@@ -270,7 +270,7 @@ static bool is_growing(const struct cluster_view *view, const struct member_view
 {
     const Kedgepb__Growth *growth = member->vitals->growth;
     (void)view;
-    return growth != NULL && growth->full_in_s > 0 && growth->full_in_s < GROWTH_FULL_S;
+    return !has_small_quota(member) && growth != NULL && growth->full_in_s > 0 && growth->full_in_s < GROWTH_FULL_S;
 }
 
 /* Peers hide the prefix from each other, so any member that names it will do. */

@@ -435,6 +435,7 @@ static const char *cause_storage(enum finding_kind kind)
     case FINDING_QUOTA_TOO_SMALL:
         m[A].vitals.size = 3000000000;
         m[A].vitals.quota_error = "its quota is too small";
+        m[A].growth.full_in_s = DAY;
         return "warning/a relies on the other members' quota because its quota is too small.";
     case FINDING_QUOTA_NEAR:
         m[A].vitals.size = m[B].vitals.size = 1700000000;
