@@ -129,9 +129,18 @@ static struct tls_caller *less_needed(struct tls_caller *a, struct tls_caller *b
     return less_recent(a, b);
 }
 
+static struct tls_caller *least_needed(struct tls_callers *callers, int64_t now_s)
+{
+    struct tls_caller *spare = &callers->items[0];
+    for (size_t i = 1; i < callers->count; i++) {
+        spare = less_needed(spare, &callers->items[i], now_s);
+    }
+    return spare;
+}
+
 static struct tls_caller *slot_for(struct tls_callers *callers, const struct tls_caller *caller)
 {
-    struct tls_caller *oldest_host = NULL, *spare = &callers->items[0];
+    struct tls_caller *oldest_host = NULL;
     size_t hosts = 0;
     for (size_t i = 0; i < callers->count; i++) {
         struct tls_caller *other = &callers->items[i];
@@ -142,12 +151,11 @@ static struct tls_caller *slot_for(struct tls_callers *callers, const struct tls
             oldest_host = less_recent(oldest_host, other);
             hosts++;
         }
-        spare = less_needed(spare, other, caller->seen_s);
     }
     if (hosts >= HOSTS_PER_CERTIFICATE) {
         return oldest_host;
     }
-    return callers->count < TLS_CALLERS ? &callers->items[callers->count++] : spare;
+    return callers->count < TLS_CALLERS ? &callers->items[callers->count++] : least_needed(callers, caller->seen_s);
 }
 
 void tls_callers_remember(struct tls_callers *callers, const struct tls_caller *caller)
