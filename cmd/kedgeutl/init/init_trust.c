@@ -142,7 +142,7 @@ static void check_edits(struct init *init, const char *directory, const char *fo
     sk_X509_pop_free(all, X509_free);
 }
 
-/* Each run extends an expiring CA anew. A file that has an earlier extension keeps it. */
+/* Each run extends an expiring CA again. A file that has an earlier extension keeps it. */
 static const char *own_ca(struct init *init, const struct init_ca *ca, const X509 *wanted, STACK_OF(X509) * found)
 {
     for (int i = 0; i < sk_X509_num(found); i++) {

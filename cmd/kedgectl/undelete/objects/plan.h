@@ -9,7 +9,7 @@
 #include "base/containers/keymap.h"
 #include "cmd/kedgectl/undelete/objects/resource.h"
 
-/* A stage's objects are created before its steps run. State precedes whatever would generate it anew. */
+/* A stage's objects are created before its steps run. State precedes whatever would generate it again. */
 enum plan_stage {
     STAGE_RETAIN,
     STAGE_WAIT,
