@@ -46,7 +46,7 @@ static char *hex(struct arena *arena, const uint8_t *hash)
     return text;
 }
 
-static char *checksum(struct arena *arena, struct bytes text)
+char *setup_files_checksum(struct arena *arena, struct bytes text)
 {
     uint8_t hash[SHA256_DIGEST_LENGTH];
     return hex(arena, SHA256(text.data, text.len, hash));
@@ -145,7 +145,7 @@ Kedgepb__SetupFiles *setup_files_parse(struct arena *arena, struct bytes yaml, c
     const size_t line_len = strlen(STAMP) + HEX_DIGITS + 1;
     if (yaml.len >= line_len && bytes_has_prefix(yaml, bytes_str(STAMP))) {
         files->stamp = arena_printf(arena, "%.*s", HEX_DIGITS, (const char *)yaml.data + strlen(STAMP));
-        files->unedited = strcmp(files->stamp, checksum(arena, bytes_skip(yaml, line_len))) == 0;
+        files->unedited = strcmp(files->stamp, setup_files_checksum(arena, bytes_skip(yaml, line_len))) == 0;
     }
     struct setup_items settings = {.items = arena_alloc(arena, MAX_ITEMS * sizeof(void *))};
     struct setup_items variables = {.items = arena_alloc(arena, MAX_ITEMS * sizeof(void *))};
@@ -212,7 +212,7 @@ Kedgepb__SetupFiles *setup_files_read(struct arena *arena, const char *config_fi
     const char *cas = setup_files_beside(arena, config_file, "ca.crt");
     const char *all = arena_printf(arena, "%s%s%s", setup_files_beside(arena, config_file, "member.crt"),
                                    setup_files_beside(arena, config_file, "member.key"), cas);
-    files->certificates = checksum(arena, bytes_str(all));
+    files->certificates = setup_files_checksum(arena, bytes_str(all));
     list_cas(arena, cas, files);
     return files;
 }

@@ -36,4 +36,7 @@ static inline struct setup_items setup_variables(const Kedgepb__SetupFiles *file
 Kedgepb__SetupItem *setup_find(struct setup_items list, const char *name); /* or NULL */
 const char *setup_value(struct setup_items list, const char *name);        /* or "" */
 
+/* The SHA-256 of the text, in hexadecimal and in the arena. */
+char *setup_files_checksum(struct arena *arena, struct bytes text);
+
 #endif

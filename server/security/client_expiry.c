@@ -3,6 +3,7 @@
 
 #include "base/text/escape.h"
 #include "core/health/vitals.h"
+#include "grpc/metrics/metrics_format.h"
 #include <time.h>
 
 #define DAY_S 86400
@@ -28,9 +29,8 @@ static double days_left(const struct tls_expiring *list, size_t index)
 static void print_first(struct metrics_source *source, struct buffer *out)
 {
     const struct tls_expiring list = list_clients(container_of(source, struct client_expiry, metrics));
-    buffer_printf(out, "# HELP kedge_client_certificate_min_days_left Days until the first client certificate that is "
-                       "overdue for renewal expires.\n"
-                       "# TYPE kedge_client_certificate_min_days_left gauge\n");
+    metrics_head(out, "kedge_client_certificate_min_days_left", "gauge",
+                 "Days until the first client certificate that is overdue for renewal expires.");
     if (list.count > 0 && list.items[0].overdue) {
         buffer_printf(out, "kedge_client_certificate_min_days_left %.4f\n", days_left(&list, 0));
     }
@@ -39,9 +39,8 @@ static void print_first(struct metrics_source *source, struct buffer *out)
 static void print_each(struct metrics_source *source, struct buffer *out)
 {
     const struct tls_expiring list = list_clients(container_of(source, struct client_expiry, named_metrics));
-    buffer_printf(out, "# HELP kedge_client_certificate_days_left Days until a client certificate that is overdue for "
-                       "renewal expires.\n"
-                       "# TYPE kedge_client_certificate_days_left gauge\n");
+    metrics_head(out, "kedge_client_certificate_days_left", "gauge",
+                 "Days until a client certificate that is overdue for renewal expires.");
     for (size_t i = 0; i < list.count && list.items[i].overdue; i++) {
         buffer_printf(out, "kedge_client_certificate_days_left{address=\"");
         escape_label(out, bytes_str(list.items[i].caller.host), ESCAPE_NAME);

@@ -165,6 +165,14 @@ class ControlPlane:
     def get(self, path):
         return self.ask("GET", path)
 
+    def exists(self, path):
+        try:
+            return bool(self.get(path))
+        except Refused as refused:
+            if refused.status != 404:
+                raise
+            return False
+
     def post(self, path, body):
         return self.ask("POST", path, body)
 

@@ -2,8 +2,8 @@
 #include "cmd/kedgeutl/init/init_config.h"
 
 #include "base/text/shell.h"
+#include "server/report/setup_files.h"
 #include "snapshot/s3/object_url.h"
-#include <openssl/sha.h>
 
 /* --- a member's settings ------------------------------------------------------------------------------------------ */
 
@@ -81,15 +81,7 @@ bool init_config_uses_unit(const struct init_member *member)
 
 static const char *with_checksum(struct arena *arena, const char *text)
 {
-    uint8_t digest[SHA256_DIGEST_LENGTH];
-    struct buffer out = {0};
-    SHA256((const uint8_t *)text, strlen(text), digest);
-    buffer_printf(&out, "# sha256 ");
-    for (size_t i = 0; i < sizeof digest; i++) {
-        buffer_printf(&out, "%02x", digest[i]);
-    }
-    buffer_printf(&out, "\n%s", text);
-    return init_text_of(arena, &out);
+    return arena_printf(arena, "# sha256 %s\n%s", setup_files_checksum(arena, bytes_str(text)), text);
 }
 
 const char *init_config_body(const char *text)

@@ -4,7 +4,6 @@
 #include "cmd/kedgeutl/plan/plan_impl.h"
 #include <glob.h>
 #include <inttypes.h>
-#include <openssl/sha.h>
 
 /* The responses from one client URL. */
 struct reply {
@@ -141,14 +140,9 @@ static const char *directory_checksum(const struct plan_survey *s)
             buffer_printf(&all, "%s", setup_files_beside(arena, directory, files[k]));
         }
     }
-    uint8_t hash[SHA256_DIGEST_LENGTH];
-    SHA256(all.data, all.len, hash);
+    const char *checksum = setup_files_checksum(arena, buffer_bytes(&all));
     buffer_free(&all);
-    const char *text = "";
-    for (size_t i = 0; i < SHOWN_BYTES; i++) {
-        text = arena_printf(arena, "%s%02x", text, hash[i]);
-    }
-    return text;
+    return arena_printf(arena, "%.*s", 2 * SHOWN_BYTES, checksum);
 }
 
 /* Nobody has asked to remove a member that the directory never had. */

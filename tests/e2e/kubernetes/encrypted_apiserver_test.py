@@ -12,7 +12,7 @@ from harness import control_plane, programs
 from harness.clients.gateway import b64, post
 from harness.clients.metrics_page import metric
 from harness.cluster import Cluster
-from harness.control_plane import KUBECTL, ControlPlane, Refused
+from harness.control_plane import KUBECTL, ControlPlane
 from harness.member import Member
 from harness.tally import equal, expect, wait
 
@@ -21,15 +21,6 @@ SHOP = "/api/v1/namespaces/shop"
 
 pytestmark = [pytest.mark.own_suite("it needs Kubernetes, which takes ten minutes to build"),
               pytest.mark.skipif(not control_plane.is_built(), reason="no Kubernetes: tests/interop/build.sh kubernetes")]
-
-
-def exists(plane, path):
-    try:
-        return bool(plane.get(path))
-    except Refused as refused:
-        if refused.status != 404:
-            raise
-        return False
 
 
 def test_get_prints_what_the_api_server_serves(folder):
@@ -43,7 +34,7 @@ def test_get_prints_what_the_api_server_serves(folder):
         "metadata": {"name": "widgets.example.com"},
         "spec": {"group": "example.com", "scope": "Namespaced", "names": {"kind": "Widget", "plural": "widgets"},
                  "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}]}})
-    wait("widgets are served", lambda: exists(plane, "/apis/example.com/v1/widgets"))
+    wait("widgets are served", lambda: plane.exists("/apis/example.com/v1/widgets"))
     objects = {
         "namespaces/shop": ("/api/v1/namespaces", {}),
         "secrets/shop/s": (f"{SHOP}/secrets", {"stringData": {"password": "first"}}),
@@ -103,7 +94,7 @@ def test_the_recipe_for_secretbox_outlasts_the_garbage_collector(folder):
     opened.launch("open", str(backups), f"--at={moment}", f"--listen={opened.endpoint}")
     wait("the backup is open", lambda: "until Ctrl-C" in opened.output())
     past = ControlPlane(Cluster(members=[opened]), flag).start_server()
-    wait("the namespace is gone", lambda: not exists(plane, SHOP), 120)
+    wait("the namespace is gone", lambda: not plane.exists(SHOP), 120)
     run_recipe(plane, past, member, backups, moment)
     past.stop()
     opened.process.may_exit(0)
@@ -112,7 +103,7 @@ def test_the_recipe_for_secretbox_outlasts_the_garbage_collector(folder):
     # The garbage collector sees this Secret after the restored one. Twice, so that it has also finished with that one.
     for _ in range(2):
         plane.post(f"{SHOP}/secrets", {"metadata": {"name": "garbage"} | owned})
-        wait("a Secret of the old owner is collected", lambda: not exists(plane, f"{SHOP}/secrets/garbage"), 120)
+        wait("a Secret of the old owner is collected", lambda: not plane.exists(f"{SHOP}/secrets/garbage"), 120)
     restored, owner = plane.get(f"{SHOP}/secrets/password"), plane.get(f"{SHOP}/configmaps/owner")["metadata"]
     equal("the data and the Namespace's label", (restored["data"], plane.get(SHOP)["metadata"]["labels"]["team"]), (secret["data"], "a"))
     expect("the Secret came before its owner", int(restored["metadata"]["resourceVersion"]) < int(owner["resourceVersion"]))

@@ -76,16 +76,7 @@ def define(plane, kind, scope):
         "metadata": {"name": f"{plural}.example.com"},
         "spec": {"group": "example.com", "scope": scope, "names": {"kind": kind, "plural": plural},
                  "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}]}})
-    wait(f"{plural} are served", lambda: exists(plane, f"/apis/example.com/v1/{plural}"))
-
-
-def exists(plane, path):
-    try:
-        return bool(plane.get(path))
-    except Refused as refused:
-        if refused.status != 404:
-            raise
-        return False
+    wait(f"{plural} are served", lambda: plane.exists(f"/apis/example.com/v1/{plural}"))
 
 
 def owned(name, owner, controller=False):
@@ -138,7 +129,7 @@ def compare_once(plane, member):
             continue
         prefix, resource = paths[stored["apiVersion"].rpartition("/")[0], kind]
         path = "/".join([prefix, *(["namespaces", meta["namespace"]] if "namespace" in meta else []), resource, meta["name"]])
-        served = plane.get(path) if exists(plane, path) else None
+        served = plane.get(path) if plane.exists(path) else None
         if served is None or served["metadata"]["resourceVersion"] != meta["resourceVersion"]:
             newer = served is None or int(served["metadata"]["resourceVersion"]) > int(meta["resourceVersion"])
             expect(f"{path} has changed since", newer)
@@ -175,7 +166,7 @@ def lose_and_undelete(plane, member, old_owner, *source):
     # The garbage collector sees this object after the restored ones. Twice, so that it has also finished with those.
     for _ in range(2):
         plane.post(f"{SHOP}/configmaps", owned("garbage", old_owner))
-        wait("an object of the old Deployment is collected", lambda: not exists(plane, f"{SHOP}/configmaps/garbage"), 120)
+        wait("an object of the old Deployment is collected", lambda: not plane.exists(f"{SHOP}/configmaps/garbage"), 120)
     equal("the objects are as they were", (content(plane), workloads(plane)), before)
     wait("the Deployment has its Pods again", lambda: len(plane.get(f"{SHOP}/pods")["items"]) == 3)
     equal("ReplicaSets", len(plane.get(f"{APPS}/replicasets")["items"]), 1)

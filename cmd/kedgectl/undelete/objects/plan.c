@@ -106,9 +106,9 @@ bool plan_is_container(struct object_id id)
     return resource_is(id, "namespaces") || resource_is(id, RESOURCE_CRDS);
 }
 
-bool plan_is_named(const struct plan *p, const struct plan_object *o)
+bool plan_is_named(const struct plan *p, struct object_id id)
 {
-    return p->selection.name.len > 0 && resource_matches(p->selection, o->id);
+    return p->selection.name.len > 0 && resource_matches(p->selection, id);
 }
 
 bool plan_is_terminating(const struct json_tree *object)

@@ -18,7 +18,7 @@ const struct json_tree *plan_controller_reference(const struct plan_object *o);
 
 bool plan_is_container(struct object_id id);
 /* Whether the user asked for this very object. */
-bool plan_is_named(const struct plan *p, const struct plan_object *o);
+bool plan_is_named(const struct plan *p, struct object_id id);
 /* Whether it exists now, and neither it nor its Namespace or CRD is being deleted. */
 bool plan_stays(const struct plan *p, const struct plan_object *o);
 /* Whether both trees exist and are equal. */

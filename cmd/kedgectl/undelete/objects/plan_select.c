@@ -1,15 +1,10 @@
 /* Which objects belong to a selection: those that it names, and those that Kubernetes deleted with them. */
 #include "cmd/kedgectl/undelete/objects/plan_impl.h"
 
-static bool names(const struct plan *p, struct object_id id)
-{
-    return p->selection.name.len > 0 && resource_matches(p->selection, id);
-}
-
 bool plan_covers(const struct plan *p, struct object_id id)
 {
-    return resource_matches(p->selection, id) || names(p, resource_namespace_of(id)) ||
-           (resource_is(p->selection, RESOURCE_CRDS) && names(p, resource_definition_of(p->arena, id)));
+    return resource_matches(p->selection, id) || plan_is_named(p, resource_namespace_of(id)) ||
+           (resource_is(p->selection, RESOURCE_CRDS) && plan_is_named(p, resource_definition_of(p->arena, id)));
 }
 
 static bool takes_dependents(const struct plan *p, const struct plan_object *o)

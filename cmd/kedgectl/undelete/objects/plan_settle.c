@@ -52,7 +52,7 @@ static bool is_generated(const struct plan *p, const struct plan_object *o)
     if (resource_is(o->id, "persistentvolumeclaims") || resource_is(o->id, "resourceclaims")) {
         /* A new Pod refuses an ephemeral claim that it does not own. A StatefulSet also hands claims to a Pod, but
          * only to have them deleted. */
-        return json_tree_is(reference, "kind", "Pod") && !plan_is_named(p, o);
+        return json_tree_is(reference, "kind", "Pod") && !plan_is_named(p, o->id);
     }
     if (resource_is(o->id, "endpointslices")) {
         const struct bytes manager =
@@ -61,7 +61,7 @@ static bool is_generated(const struct plan *p, const struct plan_object *o)
                bytes_equal(manager, bytes_str("endpointslicemirroring-controller.k8s.io"));
     }
     if (rule_of(o->id).stage == STAGE_REVISIONS) { /* it would start old Pods beside those of a live controller */
-        return controller != NULL && plan_stays(p, controller) && !plan_is_named(p, o);
+        return controller != NULL && plan_stays(p, controller) && !plan_is_named(p, o->id);
     }
     if (service != NULL) {
         return json_tree_first(service->past, "spec.selector") != NULL;
@@ -77,7 +77,7 @@ static void explain_generated(struct plan *p, const struct plan_object *o)
                   resource_arguments(p->arena, o->id));
     } else if (controller != NULL && resource_is_custom(controller->id.resource)) {
         PLAN_WARN(p, o, "is skipped. It returns only if the operator of its owner creates it");
-    } else if (controller != NULL && plan_is_named(p, o)) {
+    } else if (controller != NULL && plan_is_named(p, o->id)) {
         PLAN_WARN(p, o, "is skipped, because its controller creates it. To restore that, pass --resource %s",
                   resource_arguments(p->arena, controller->id));
     }

@@ -143,7 +143,7 @@ void plan_pod(struct plan *p, struct plan_object *o)
     const bool unclear = o->last == NULL || (pod_finished(o->last) && plan_is_terminating(o->last));
     if (pod_finished(o->past) || (runs_once && !unclear && pod_finished(o->last))) {
         leave_finished(p, o, pod_finished(o->past));
-    } else if (runs_once && unclear && !plan_is_named(p, o)) {
+    } else if (runs_once && unclear && !plan_is_named(p, o->id)) {
         leave_until_named(p, o, "may have finished after the chosen revision");
     }
     if (!author_chose_node(o->past)) {
@@ -167,7 +167,7 @@ static bool has_end_time(const struct json_tree *object)
 void plan_custom(struct plan *p, struct plan_object *o)
 {
     const bool has_status = json_tree_first(o->past, "status") != NULL || json_tree_first(o->last, "status") != NULL;
-    if ((has_end_time(o->past) || has_end_time(o->last)) && !plan_is_named(p, o)) {
+    if ((has_end_time(o->past) || has_end_time(o->last)) && !plan_is_named(p, o->id)) {
         leave_until_named(p, o, "had finished according to its status");
     } else if (has_status && plan_remember(p, &p->warned_resources, o->id.resource)) {
         PLAN_WARN(p, o,
