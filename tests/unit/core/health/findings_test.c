@@ -428,6 +428,14 @@ static const char *cause_storage(enum finding_kind kind)
     case FINDING_SCRUB_FAILED:
         m[C].scrub.state = KEDGEPB__SCRUB__STATE__FAILED;
         return "warning/c The last scrub of c could not finish";
+    default:
+        return NULL;
+    }
+}
+
+static const char *cause_quotas(enum finding_kind kind)
+{
+    switch (kind) {
     case FINDING_QUOTA_FLOOD:
         m[A].flood.writes_per_s = 50;
         m[A].flood.full_in_s = 250;
@@ -554,7 +562,8 @@ static const char *cause_others(enum finding_kind kind)
 static void test_every_kind_is_produced_alone(void **state)
 {
     static const char *(*const causes[])(enum finding_kind) = {cause_histories, cause_connectivity, cause_storage,
-                                                               cause_backups,   cause_certificates, cause_others};
+                                                               cause_quotas,    cause_backups,      cause_certificates,
+                                                               cause_others};
     (void)state;
     for (enum finding_kind kind = 0; kind < FINDING_KIND_COUNT; kind++) {
         const char *want = NULL;
