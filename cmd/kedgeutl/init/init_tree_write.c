@@ -141,9 +141,23 @@ static int move(const char *from, const char *to)
     return dir_make_parents(to) == 0 && atomic_file_commit(-1, from, to, ATOMIC_FILE_REPLACE) == 0 ? 0 : errno;
 }
 
-/* Moves the file, or else the topmost of its directories that the root lacks. Returns 0 or an errno. */
-static int put_in_place(const struct init_tree *tree, const char *staged, const char *path)
+/* For a target on another file system than the staged copy. Returns 0 or an errno. */
+static int write_beside(const struct init_tree *tree, const struct init_file *file, const char *target)
 {
+    const char *temporary = arena_printf(tree->arena, "%s.kedge-staging", target);
+    unlink(temporary); /* from a run that was killed */
+    int error = write_file(temporary, file->mode, bytes_str(file->text));
+    error = error != 0 ? error : move(temporary, target);
+    if (error != 0) {
+        unlink(temporary);
+    }
+    return error;
+}
+
+/* Moves the file, or else the topmost of its directories that the root lacks. Returns 0 or an errno. */
+static int put_in_place(const struct init_tree *tree, const char *staged, const struct init_file *file)
+{
+    const char *path = file->path;
     if (access(under(tree, staged, path), F_OK) != 0) { /* it has moved with its directory */
         return errno == ENOENT && access(under(tree, tree->root, path), F_OK) == 0 ? 0 : errno;
     }
@@ -156,7 +170,9 @@ static int put_in_place(const struct init_tree *tree, const char *staged, const 
     const char *target = under(tree, tree->root, path);
     /* cluster.yaml may be a link into a repository. */
     char *linked = strchr(path, '/') == NULL ? realpath(target, NULL) : NULL;
-    const int error = move(under(tree, staged, path), linked != NULL ? linked : target);
+    target = linked != NULL ? linked : target;
+    int error = move(under(tree, staged, path), target);
+    error = error == EXDEV ? write_beside(tree, file, target) : error;
     free(linked);
     return error;
 }
@@ -180,7 +196,7 @@ static void replace_files(struct init_tree *tree, const char *staged, const char
     }
     for (const struct init_file *file = tree->files; file != NULL && tree->error == NULL; file = file->next) {
         if (file->text != NULL) {
-            check_write(tree, file->path, put_in_place(tree, staged, file->path));
+            check_write(tree, file->path, put_in_place(tree, staged, file));
         } else {
             check_write(tree, file->path, move(under(tree, tree->root, file->path), under(tree, previous, file->path)));
             tree->previous = previous;

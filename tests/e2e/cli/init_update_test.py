@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -135,6 +136,14 @@ def test_add_follows_edits_by_hand_and_keeps_cluster_yaml_true():
     for name in ("m1", "m2"):
         os.remove(f"prod/members/{name}/kedge.yaml")
     refused("m3/kedge.yaml was edited", "quota-backend-bytes")
+
+
+def test_cluster_yaml_may_link_to_another_file_system():
+    with tempfile.TemporaryDirectory(dir="/var/tmp" if os.stat(".").st_dev == os.stat("/dev/shm").st_dev else "/dev/shm") as repository:
+        FILE.symlink_to(shutil.move(FILE, repository))
+        init("--add", f"m4={address(5)}")
+        check(FILE.is_symlink() and "m4" in described()["members"], FILE.read_text())
+        check_equal("the repository", os.listdir(repository), ["cluster.yaml"])
 
 
 def test_concurrent_runs_take_turns():
