@@ -8,8 +8,10 @@
 #define SLOW_WRITE_MS 300         /* on average */
 #define SLOW_WRITE_ON_DISK_MS 100 /* if a quorum needs a slow disk */
 #define FLOOD_WRITES_PER_S 1000
-#define ELECTED_MS 15000   /* after this time, an election no longer affects the ten-second average */
-#define FAR_BEHIND 5000    /* entries; etcd refuses writes at that point */
+#define ELECTED_MS 15000 /* after this time, an election no longer affects the ten-second average */
+#define FAR_BEHIND 5000  /* entries; etcd refuses writes at that point */
+#define BEHIND_ENTRIES 1000
+#define BEHIND_S 3         /* of the leader's writes, because members report at different moments */
 #define CATCH_UP_MS 300000 /* after its start, a member may lag for this long */
 #define MANY_ELECTIONS 4   /* in ten minutes */
 
@@ -124,6 +126,22 @@ static bool is_starting(const struct cluster_view *view, const struct member_vie
            !is_catching_up(view, member);
 }
 
+/* With few writes, a member that returns from a partition delays its clients long before it is FAR_BEHIND. */
+static void remark_on_small_lag(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    const struct member_view *leader = view_member(view, view->leader);
+    view_each(member, view)
+    {
+        const uint64_t lag = view->newest_applied - member->vitals->applied;
+        if (leader != NULL && !member->explained && member->vitals->applied != 0 && lag <= FAR_BEHIND &&
+            (double)lag > BEHIND_ENTRIES + BEHIND_S * leader->vitals->applied_per_s) {
+            const char *clause = view_printf(view, "%s is %" PRIu64 " entries behind", member->name, lag);
+            report_remark(report, clause, view_printf(view, "%s.", clause));
+        }
+    }
+}
+
 static void check_lag(struct report *report)
 {
     const struct cluster_view *view = report->view;
@@ -172,5 +190,6 @@ void check_performance(struct report *report)
     check_writes(report);
     check_disks(report);
     check_lag(report);
+    remark_on_small_lag(report);
     check_elections(report);
 }

@@ -831,6 +831,17 @@ static void test_sentences_name_the_right_thing(void **state)
     expect("", "Healthy.");
 }
 
+static void test_a_member_that_lags_by_seconds_is_named(void **state)
+{
+    (void)state;
+    m[C].vitals.applied -= 3000;
+    m[B].vitals.applied_per_s = 100;
+    expect("", "Healthy; c is 3000 entries behind");
+    m[C].vitals.applied -= 3000;
+    m[B].vitals.applied_per_s = 900;
+    expect("", "Healthy.");
+}
+
 static void test_planned_states_are_no_findings(void **state)
 {
     (void)state;
@@ -1077,6 +1088,7 @@ int main(void)
         cmocka_unit_test_setup(test_the_advice_has_the_commands_to_keep_either_history, set_up),
         cmocka_unit_test_setup(test_all_findings_are_reported_most_severe_first, set_up),
         cmocka_unit_test_setup(test_nobody_is_told_to_start_a_running_member, set_up),
+        cmocka_unit_test_setup(test_a_member_that_lags_by_seconds_is_named, set_up),
         cmocka_unit_test_setup(test_planned_states_are_no_findings, set_up),
         cmocka_unit_test_setup(test_stray_handshakes_and_enough_space_are_healthy, set_up),
         cmocka_unit_test_setup(test_few_large_objects_are_a_flood_but_their_history_is_not, set_up),
