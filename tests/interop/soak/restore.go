@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,6 +20,7 @@ import (
 var (
 	restoredRevision  = regexp.MustCompile(`Restored revision (\d+)`)
 	continuedRevision = regexp.MustCompile(`Revisions continue at (\d+)`)
+	restoreAdvice     = regexp.MustCompile(`member/snap/db.*restore a backup with`)
 )
 
 // numberIn returns -1 if the pattern does not match.
@@ -65,11 +67,15 @@ func (s *site) restore(r *round) error {
 		case dropped > 0 && !r.toTime && !strings.Contains(out, "leaves out the later writes"):
 			s.failures.add("%s: the restore drops %d acknowledged writes without a warning: %s", r, dropped, out)
 		}
+		oldLog, err := os.ReadFile(first.Log())
+		if err != nil {
+			return err
+		}
 		stopWriting := s.writeEarly(r, first)
 		overtaken, err := s.startRestored(r, first, members)
 		early := stopWriting()
 		switch {
-		case err != nil && attempt == 1 && len(early) == 0 && r.blamed(func(h *host, c *cause) bool { return h == first && c == corrupt }):
+		case err != nil && attempt == 1 && len(early) == 0 && r.lostOnlyCopy(first, len(oldLog)):
 			say("the only copy of the restored data was corrupted before it served, so the restore is repeated")
 		case err != nil:
 			return err
@@ -89,6 +95,12 @@ func (s *site) restore(r *round) error {
 			h.stop()
 		}
 	}
+}
+
+// lostOnlyCopy reports whether the round corrupted the restored database, and the member has asked for a restore because of that.
+func (r *round) lostOnlyCopy(restored *host, logOffset int) bool {
+	log, err := os.ReadFile(restored.Log())
+	return err == nil && restoreAdvice.Match(log[logOffset:]) && r.blamed(func(h *host, c *cause) bool { return h == restored && c == corrupt })
 }
 
 const earlyKey = "/early"
