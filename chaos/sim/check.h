@@ -74,7 +74,8 @@ struct sim_op {
     struct model_outcome reported, is;
 };
 
-void sim_check_applied(struct sim_member *m); /* after each turn */
+void sim_check_discarded(struct sim_member *m); /* before its disk is freed */
+void sim_check_applied(struct sim_member *m);   /* after each turn */
 
 /* --- what clients were told --------------------------------------------------------------------------------------- */
 
@@ -157,9 +158,10 @@ struct sim_check {
     struct model model;
     struct sim_entry *log; /* [i] = entry i + 1, as it was applied */
     size_t log_count, log_capacity;
-    struct sim_table known;   /* (index, term) of each entry that was ever saved: its digest */
-    struct sim_table leaders; /* term: id */
-    struct sim_table votes;   /* (term, voter's serial): for whom */
+    struct sim_table known;     /* (index, term) of each entry that was ever saved: its digest */
+    struct sim_table leaders;   /* term: id */
+    struct sim_table votes;     /* (term, voter's serial): for whom */
+    struct sim_table discarded; /* member ID, which is a hash, plus index: the entry's term on its discarded disk */
     struct sim_voters *voters;
     size_t voters_count;
 

@@ -11,11 +11,23 @@ typedef Etcdserverpb__InternalRaftRequest Internal;
 
 /* --- quorums ------------------------------------------------------------------------------------------------------ */
 
+/* A removed leader can commit entries after its removal, and be gone before any member applies them. */
+void sim_check_discarded(struct sim_member *m)
+{
+    struct sim_check *c = &m->sim->check;
+    for (uint64_t index = c->log_count + 1; index <= m->shadow.durable; index++) {
+        *sim_table_at(&c->discarded, m->id + index) = m->shadow.entries[index - 1].term;
+    }
+}
+
 static bool has_durable(struct sim *s, uint64_t id, uint64_t index, uint64_t term)
 {
     const struct sim_member *m = sim_member_of(s, id);
     if (index <= sim_table_get(&s->episodes.forgotten, id)) {
         return true; /* it may have acknowledged the entry before its disk was damaged */
+    }
+    if (sim_table_get(&s->check.discarded, id + index) == term) {
+        return true;
     }
     return m != NULL && m->shadow.durable >= index && m->shadow.entries[index - 1].term == term;
 }

@@ -17,6 +17,7 @@ void sim_check_free(struct sim *s)
     sim_table_free(&c->known);
     sim_table_free(&c->leaders);
     sim_table_free(&c->votes);
+    sim_table_free(&c->discarded);
     sim_table_free(&c->op_of);
     free(c->ops);
     free(c->log);

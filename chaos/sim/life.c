@@ -375,6 +375,7 @@ static void throw_away(struct sim_member *m)
     buffer_free(&m->left_index);
     buffer_free(&m->new_index);
     memory_fs_free(m->disk);
+    sim_check_discarded(m);
     sim_shadow_free(&m->shadow);
     sim_damage_free(&m->damage);
     free(m->finished);
