@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 /* --- arguments ---------------------------------------------------------------------------------------------------- */
 
@@ -244,11 +245,14 @@ int verb_undelete(struct cli_call *call)
     status = status != CLI_OK ? status : parse_aim(call, &u.aim);
     status = status != CLI_OK ? status : parse_source(call, &u);
     status = status != CLI_OK ? status : session_open(&u.session, call);
-    if (status != CLI_OK) {
-        return status;
+    if (status == CLI_OK) {
+        u.progress_ns = clock_monotonic_ns();
+        status = objects ? objects_undelete(&u) : run(&u);
+        free(u.keys.items);
+        status = session_end(&u.session, status);
     }
-    u.progress_ns = clock_monotonic_ns();
-    status = objects ? objects_undelete(&u) : run(&u);
-    free(u.keys.items);
-    return session_end(&u.session, status);
+    if (status != CLI_OK && cli_bool(call, "script") && !u.printed_objects && !isatty(STDOUT_FILENO)) {
+        puts("exit 1"); /* an empty script would succeed */
+    }
+    return status;
 }

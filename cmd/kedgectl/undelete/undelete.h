@@ -45,6 +45,7 @@ struct undelete {
     int64_t deleted_at;       /* the revision of the deletion; 0 = not known, or several */
     int64_t earlier_deletion; /* the deletion before that one; 0 = none was seen */
     bool interrupted;         /* a signal stopped undelete_write */
+    bool printed_objects;
 };
 
 static inline bool undelete_has_aim(const struct undelete *u)

@@ -179,7 +179,8 @@ def test_objects_that_cannot_be_decoded_are_listed():
     for text in ("shop/encrypted is encrypted", "shop/newer has a field", "lacks 2 objects", "--allow-incomplete"):
         check(text in result.errors, f"wanted {text!r}: {result.errors}")
     check_equal("allowed", names(undelete(m, SHOP, "--allow-incomplete"), 1), ["shop", "child", "newer", "newer-status"])
-    check_equal("no script without the Secret", names(undelete(m, SHOP, "--script"), 1), [])
+    result = undelete(m, SHOP, "--script")
+    check_equal("a script that fails without the Secret", (result.status, result.out), (1, "exit 1\n"))
 
     for args, text in ((["--namespace="], "lowercase"), (["--namespace=a/b"], "lowercase"), ([SHOP, "key"], "not both"),
                        ([SHOP, "--prefix"], "not both"), ([SHOP, "--dry-run"], "only prints"), ([SHOP, "--force"], "only prints"),
@@ -216,7 +217,8 @@ def test_one_object_or_one_resource_is_selected():
         refused(m, [f"--resource={resource}"], text)
     refused(m, ["--resource=widgets.example.org", f"--revision={last}"], "was not deleted")
     refused(m, [SHOP, "--resource=crd"], "cluster-scoped")
-    refused(m, ["key", "--script"], "for Kubernetes objects")
+    result = undelete(m, "key", "--script")
+    check(result.status != 0 and "for Kubernetes objects" in result.errors and result.out == "exit 1\n", result)
 
 
 def test_a_job_that_finished_after_the_chosen_revision_is_skipped():

@@ -227,6 +227,7 @@ static int print_plan(const struct object_source *s, const struct plan *p)
     if (p->script) {
         protect_output();
     }
+    u->printed_objects = true;
     plan_print(&u->session.printer.out, p);
     printer_flush(&u->session.printer);
     if (ferror(stdout)) {
