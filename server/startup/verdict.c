@@ -307,6 +307,9 @@ const char *verdict_advice(struct member *member, const struct start *start)
     }
     const bool is_loss = advice != ADVICE_LIFT_LIMIT && start->decision.reason != START_ADDED_NOT_FOUNDER;
     const char *text = is_loss ? first_check(member, &start->facts.files) : NULL, *separator = "; otherwise, ";
+    if (start->decision.reason == START_OTHER_RESTORE && start->facts.takeover.outcome == TAKEOVER_DISMISSED) {
+        text = "if this member was removed or replaced, stop and disable its service";
+    }
     for (unsigned step = 1; step <= advice; step *= 2) {
         const char *next = (advice & step) != 0 ? step_text(member, start, step) : NULL;
         if (next != NULL) {

@@ -211,6 +211,7 @@ static void add_replacements(struct planner *p, bool leader)
         if (!m->kedge && m->leader == leader) {
             STEP(p, m,
                  "Stop etcd on %s%s and start kedge with the same flags, as in docs/guides/migrating-from-etcd.md. "
+                 "Set KEDGE_ETCD_READABLE=always to keep a way back. "
                  "Wait until `kedgectl endpoint health "
                  "--cluster` succeeds, and check that `kedgectl endpoint hashkv --cluster` shows equal hashes.",
                  m->name, leader ? " (the leader)" : "");

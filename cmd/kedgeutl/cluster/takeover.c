@@ -285,7 +285,7 @@ static void print_dropped_writes(const struct site *site, const struct takeover 
 {
     const struct takeover_site *found = &site->found;
     printf("This %s the writes that revision %" PRId64
-           " lacks, up to %s. A member with a later write keeps its data.\n",
+           " lacks, up to %s. A member that accepts a write after that time keeps its data.\n",
            t->source.dry_run ? "would drop" : "drops", t->result.source_revision,
            backup_time_text(site->arena, site->command_ms / 1000));
     for (const struct kv_member *member = found->members; member < found->members + found->member_count; member++) {
@@ -293,7 +293,7 @@ static void print_dropped_writes(const struct site *site, const struct takeover 
         if (!site->running && reply != NULL && reply->failure == NULL &&
             reply->status.revision > t->result.source_revision) {
             printf("%s is running, and has later writes, up to revision %" PRId64
-                   ". To keep them, do not start %s, and run "
+                   ". The restore drops them too. To keep them, do not start %s, and run "
                    "`kedgeutl recover` on that member's host.\n",
                    printable(site->arena, member->name), reply->status.revision, site->config.name);
         }

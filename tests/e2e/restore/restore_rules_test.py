@@ -239,7 +239,8 @@ def test_members_that_were_removed_after_a_recovery_stay_out(cluster, m1, m2, m3
     for host in (m2, m3):
         cluster.said("member", "remove", host.name)
     m2.begin()
-    check("member add" in last_advice(m2, "another member was restored"), m2.output(1))
+    advice = last_advice(m2, "another member was restored")
+    check(advice.startswith("if this member was removed") and "member add" in advice, m2.output(1))
     cluster.put("c", at=m1)
 
 
