@@ -8,6 +8,7 @@
  *   6. A restored member never stops a member that has a leader and a quorum.
  *   7. A member never runs again on a restore that it has found to be overtaken. */
 #include "chaos/matrix/matrix_impl.h"
+#include "core/fence.h"
 
 /* --- limits ------------------------------------------------------------------------------------------------------- */
 
@@ -296,8 +297,9 @@ void check_yield(struct machine *machine, struct machine *other)
         connected +=
             peer != m && listed != NULL && !listed->learner && member_runs(peer) && listed->id == peer->machine.id;
     }
-    if (t->incarnations[restore].took_over && restore != m->incarnation && core_has_leader(machine->core) &&
-        voter_count(m) > 1 && connected > voter_count(m) / 2) {
+    /* A restore that has won its election, but has never served, may still give way to another. */
+    if (t->incarnations[restore].took_over && restore != m->incarnation && !core_awaits_majority(machine->core) &&
+        core_has_leader(machine->core) && voter_count(m) > 1 && connected > voter_count(m) / 2) {
         trial_fail(t, "check 6: m%u has a leader and a quorum, but stops for the restore on m%u", machine->slot,
                    other->slot);
     }
