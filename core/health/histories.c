@@ -67,14 +67,15 @@ static bool is_older(const struct history_side *a, const struct history_side *b)
     return x->revision > y->revision;
 }
 
-/* A conflict is reported for a few seconds longer than it lasts, and its host may have joined under a new ID by then. */
+/* A conflict is reported for a few seconds longer than it lasts, and its host may have joined by then. It keeps its ID
+ * if it had no data. */
 static bool is_outdated(const Kedgepb__History *const *descriptions, size_t index)
 {
     const Kedgepb__History *old = descriptions[index];
     for (size_t i = 0; i < index && old->standing != NULL; i++) {
         const Kedgepb__History *current = descriptions[i];
         if (current->standing != NULL && current->standing->address == old->standing->address &&
-            strcmp(current->name, old->name) == 0 && current->member_id != old->member_id) {
+            strcmp(current->name, old->name) == 0 && (current->member_id != old->member_id || old->n_members == 0)) {
             return true;
         }
     }
