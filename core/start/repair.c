@@ -7,30 +7,47 @@
 #include "core/start/start_impl.h"
 #include "raft/wal/snap_file.h"
 
-/* Gives the WAL a checkpoint at the position of this database; without one, at index 0. The old segments are set
- * aside even if they are intact, so that the old state can be started again. */
+static struct raft_conf_state conf_of(const struct kv *kv, struct arena *arena)
+{
+    struct raft_conf_state conf = {0};
+    kv_conf_state(kv, arena, &conf.voters.ids, &conf.voters.count, &conf.learners.ids, &conf.learners.count);
+    return conf;
+}
+
+static int write_snap_file(struct start *start, const struct kv *kv, struct raft_position at)
+{
+    if (at.index == 0) {
+        return 0;
+    }
+    const struct start_settings *settings = &start->settings;
+    struct arena arena = {0};
+    struct buffer members = {0};
+    const struct raft_conf_state conf = conf_of(kv, &arena);
+    checkpoint_v2_json(kv, &members);
+    const int error =
+        snap_file_write(settings->log.fs, settings->snap_dir, at, &conf, buffer_bytes(&members), &start->why);
+    buffer_free(&members);
+    arena_free(&arena);
+    return error;
+}
+
+/* Gives the WAL a checkpoint at the position of this database, whose .snap file must exist; without one, at index 0.
+ * The old segments are set aside even if they are intact, so that the old state can be started again. */
 static int rebase(struct start *start, const struct repair_record *record, const struct kv *kv, struct raft_position at,
                   bool drop_entries)
 {
     const struct start_settings *settings = &start->settings;
     struct arena arena = {0};
-    struct buffer members = {0};
-    struct raft_conf_state conf = {0};
+    const struct raft_conf_state conf = at.index > 0 ? conf_of(kv, &arena) : (struct raft_conf_state){0};
     char *dir = NULL;
     CHECK(start->salvaged && start->wal == NULL && (at.index == 0 || kv_applied_index(kv) == at.index));
     int error = repair_log_make_dir(&settings->log, record, true, &dir);
-    if (error == 0 && at.index > 0) {
-        kv_conf_state(kv, &arena, &conf.voters.ids, &conf.voters.count, &conf.learners.ids, &conf.learners.count);
-        checkpoint_v2_json(kv, &members);
-        error = snap_file_write(settings->log.fs, settings->snap_dir, at, &conf, buffer_bytes(&members), &start->why);
-    }
     if (error == 0) {
         const struct wal_rebase to = {.at = at, .conf = &conf, .drop_entries = drop_entries, .damaged_dir = dir};
         error = wal_rebase(&start->salvage, &to, &start->why);
     }
     start_close_wal(start);
     free(dir);
-    buffer_free(&members);
     arena_free(&arena);
     return error;
 }
@@ -47,7 +64,8 @@ int start_rebase(struct start *start)
 {
     const struct repair_record *record;
     CHECK(start->facts.files.gap_covered);
-    const int error = record_repair(start, &record);
+    int error = record_repair(start, &record);
+    error = error != 0 ? error : write_snap_file(start, start->kv, start_applied(start));
     return error != 0 ? error : rebase(start, record, start->kv, start_applied(start), false);
 }
 
@@ -87,6 +105,8 @@ int start_install(struct start *start, struct kv *downloaded, struct raft_positi
         CHECK(!start->facts.survey.foreign, "law 9: the peer has another history");
     }
     int error = record_repair(start, &record);
+    /* This lists the peers for the next attempt. The old database may be the only other file that does. */
+    error = error != 0 ? error : write_snap_file(start, downloaded, at);
     error = error != 0 ? error : start_clear_marks(start, REPAIR_MARK_REPLAYED);
     error = error != 0 ? error : start_set_backend_aside(start, record, false);
     FAILPOINT(healAfterStoreSetAside);
