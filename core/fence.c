@@ -195,8 +195,9 @@ static void yield_if_younger(struct core *core, const Kedgepb__History *own, con
                          "a cluster that lists it",
                          other->name, other->peer_urls));
     } else if (may_yield && yields_to(own, other)) {
+        const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
         repair_lost_log_report(
-            core, CORE_DAMAGE_DIVERGED,
+            core, is_added && own->revision > 1 ? CORE_DAMAGE_UNSEEN_WRITES : CORE_DAMAGE_DIVERGED,
             arena_printf(&arena,
                          "this member has bootstrapped a second cluster: member %s at %s has an older history of "
                          "the same cluster, with revision %" PRId64 " and %" PRIu64 " key%s",

@@ -35,7 +35,7 @@ struct core_conflict {
  *
  * The only voter of a bootstrapped cluster yields to an older history: it must have lost its disk, and had no peer to
  * ask before it bootstrapped again. The only voter from `snapshot restore` yields to a quorum that lists it. Both report
- * CORE_DAMAGE_DIVERGED from inside this call. */
+ * CORE_DAMAGE_DIVERGED or CORE_DAMAGE_UNSEEN_WRITES from inside this call. */
 struct core_conflict core_history_conflict(struct core *core, const Kedgepb__History *other, struct arena *arena);
 
 /* Whether a member of another history is told that it was removed, which stops it. A history that may be a restore never

@@ -149,11 +149,12 @@ struct core_peer_call {
 
 /* Corruption or data loss that a running member cannot repair in place. */
 enum core_damage {
-    CORE_DAMAGE_LOG,          /* entries that apply needs cannot be read */
-    CORE_DAMAGE_DATABASE,     /* the host reported corruption, and a restart is safe now (core/repair/restart.h) */
-    CORE_DAMAGE_HASH,         /* the hash differs from that of a majority that agrees */
-    CORE_DAMAGE_DIVERGED,     /* this member has committed entries that the other members do not have */
-    CORE_DAMAGE_LOST_ENTRIES, /* a peer knows of acknowledged entries that the log lacks */
+    CORE_DAMAGE_LOG,           /* entries that apply needs cannot be read */
+    CORE_DAMAGE_DATABASE,      /* the host reported corruption, and a restart is safe now (core/repair/restart.h) */
+    CORE_DAMAGE_HASH,          /* the hash differs from that of a majority that agrees */
+    CORE_DAMAGE_DIVERGED,      /* this member has committed entries that the other members do not have */
+    CORE_DAMAGE_UNSEEN_WRITES, /* likewise, but its replacement was ordered before anyone could know of them */
+    CORE_DAMAGE_LOST_ENTRIES,  /* a peer knows of acknowledged entries that the log lacks */
 };
 
 /* The core's interface to its host. If a job fails, the host exits, because it knows the file and offset to log. The

@@ -22,10 +22,10 @@
 static const char *const kind_names[REPAIR_KINDS] = {"wal", "database", "hash", "replace"};
 static const char *const state_names[REPAIR_STATES] = {"needed", "begun", "finished", "declined"};
 /* In the order of the bits of enum repair_mark. */
-static const char *const mark_names[] = {"repair-database",   "repair-hash",     "repair-lost",       "repair-removed",
-                                         "repair-asked",      "repair-joining",  "repair-promote",    "repair-rebuilt",
-                                         "repair-replayed",   "repair-conflict", "repair-forced",     "repair-diverged",
-                                         "restore-overtaken", "restore-warned",  "restore-reconsider"};
+static const char *const mark_names[] = {
+    "repair-database",   "repair-hash",    "repair-lost",        "repair-removed",  "repair-asked",  "repair-joining",
+    "repair-promote",    "repair-rebuilt", "repair-replayed",    "repair-conflict", "repair-forced", "repair-diverged",
+    "restore-overtaken", "restore-warned", "restore-reconsider", "repair-keep"};
 #define MARKS (sizeof mark_names / sizeof mark_names[0])
 
 const char *repair_kind_name(enum repair_kind kind)
@@ -445,8 +445,12 @@ enum repair_kind repair_log_classify(const struct repair_log *log, enum core_dam
                                              [CORE_DAMAGE_DATABASE] = REPAIR_DATABASE,
                                              [CORE_DAMAGE_HASH] = REPAIR_HASH,
                                              [CORE_DAMAGE_DIVERGED] = REPAIR_REPLACE,
+                                             [CORE_DAMAGE_UNSEEN_WRITES] = REPAIR_REPLACE,
                                              [CORE_DAMAGE_LOST_ENTRIES] = REPAIR_REPLACE};
-    if (damage == CORE_DAMAGE_DIVERGED) {
+    if (damage == CORE_DAMAGE_UNSEEN_WRITES) {
+        (void)repair_marks_set(log, REPAIR_MARK_KEEP); /* first, because the next mark alone lets the member join */
+    }
+    if (damage == CORE_DAMAGE_DIVERGED || damage == CORE_DAMAGE_UNSEEN_WRITES) {
         (void)repair_marks_set(log, REPAIR_MARK_DIVERGED); /* repair_log_need reports it if marks cannot be written */
     }
     return kinds[damage];

@@ -105,6 +105,8 @@ enum repair_mark {
      * operator's answer to that conflict, and not left over from before the restore. */
     REPAIR_MARK_WARNED = 8192,
     REPAIR_MARK_RECONSIDER = 16384, /* the last run has restarted in order to join a restore */
+    /* The learner for this member is older than the conflict, so it is no decision to drop this member's writes. */
+    REPAIR_MARK_KEEP = 32768,
 };
 
 const char *repair_mark_name(enum repair_mark mark); /* the name of its file */

@@ -92,6 +92,9 @@ static struct start_decision join_as_learner(const struct start_facts *f)
     if (!f->survey.quorum) {
         return wait_for(START_UNCONFIRMED_LEARNER, waiting_advice(f));
     }
+    if ((f->files.marks & REPAIR_MARK_KEEP) != 0 && f->files.has_wal && f->survey.foreign) {
+        return refuse(START_FOREIGN_CLUSTER, ADVICE_MOVE_DATA | last_resort(f));
+    }
     return act(f->checked ? START_JOIN : START_CHECK_CLUSTER);
 }
 
