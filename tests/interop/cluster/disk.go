@@ -53,7 +53,8 @@ func (n *Node) Fill() (heal func() error, err error) {
 		if err := unix.Statfs(n.Data(), &fs); err != nil {
 			return nil, err
 		}
-		if err = resize((fs.Blocks - fs.Bfree) * uint64(fs.Bsize)); err == nil {
+		// A size of 0 would remove the limit for good.
+		if err = resize(max(fs.Blocks-fs.Bfree, 1) * uint64(fs.Bsize)); err == nil {
 			return func() error { return resize(diskBytes) }, nil
 		}
 	}
