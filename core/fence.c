@@ -4,6 +4,8 @@
 #include "base/canary.h"
 #include "base/pb/pb.h"
 #include "core/core_impl.h"
+#include "kv/auth/auth.h"
+#include "kv/lease/lease.h"
 #include <inttypes.h>
 
 #define FILE_RETRY_MS 5000
@@ -21,6 +23,7 @@ void fence_init(struct core *core)
     fence->filed = core->config.filed_history;
     fence->history = kv_history_of(core->kv, fence->filed, core->config.member_id);
     fence->start_commit = raft_status(core->raft).commit;
+    fence->start_last = raft_last_index(core->raft);
     fence->takeover = core->config.takeover;
     fence->clock_base_ms = core->wall_ms - (int64_t)core->now_ms;
     if (fence->takeover.reconsidered) {
@@ -182,6 +185,19 @@ static bool was_restored_alone(const struct core *core, const Kedgepb__History *
            other->voters > 1 && !kv_member_removed(core->kv, other->member_id);
 }
 
+/* After a crash, acknowledged writes can be in the log alone. Users, roles and leases do not change the revision. */
+static bool may_have_writes(struct core *core)
+{
+    return core->applied < core->fence.start_last || kv_revision(core->kv) > 1 || kv_auth(core->kv)->revision > 1 ||
+           lease_count(kv_leases(core->kv)) > 0;
+}
+
+/* A peer without a quorum may have an old member list, which proves nothing. */
+static bool no_learner_waits(const Kedgepb__History *own, const Kedgepb__History *other)
+{
+    return other->standing->has_quorum && takeover_place(other, own) != KEDGEPB__STANDING__PLACE__ADDED;
+}
+
 static void yield_if_younger(struct core *core, const Kedgepb__History *own, const Kedgepb__History *other)
 {
     struct arena arena = {0};
@@ -195,9 +211,9 @@ static void yield_if_younger(struct core *core, const Kedgepb__History *own, con
                          "a cluster that lists it",
                          other->name, other->peer_urls));
     } else if (may_yield && yields_to(own, other)) {
-        const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
+        const bool unseen = may_have_writes(core) && !no_learner_waits(own, other);
         repair_lost_log_report(
-            core, is_added && own->revision > 1 ? CORE_DAMAGE_UNSEEN_WRITES : CORE_DAMAGE_DIVERGED,
+            core, unseen ? CORE_DAMAGE_UNSEEN_WRITES : CORE_DAMAGE_DIVERGED,
             arena_printf(&arena,
                          "this member has bootstrapped a second cluster: member %s at %s has an older history of "
                          "the same cluster, with revision %" PRId64 " and %" PRIu64 " key%s",

@@ -402,6 +402,7 @@ struct publish {
 struct fence {
     uint64_t history, filed; /* core_history, and what the history file says */
     uint64_t start_commit;   /* the commit index when this run started */
+    uint64_t start_last;     /* the last index of the log at that time */
     struct core_job job;
     bool out;
     uint64_t retry_ms; /* 0 = the last job did not fail */

@@ -135,7 +135,10 @@ static void damaged(struct core_env *env, enum core_damage damage, const char *r
 {
     struct machine *m = machine_of_env(env);
     if (m->exit == EXIT_NONE && !m->dying) {
-        (void)repair_log_need(&m->repairs, repair_log_classify(&m->repairs, damage), m->id, machine_wall_ms(m), reason);
+        enum repair_kind kind;
+        if (repair_log_classify(&m->repairs, damage, &kind) == 0) {
+            (void)repair_log_need(&m->repairs, kind, m->id, machine_wall_ms(m), reason);
+        }
         machine_exit_for(m, damage == CORE_DAMAGE_DATABASE ? EXIT_CORRUPT : EXIT_FOR_REPAIR, reason);
     }
 }

@@ -330,7 +330,11 @@ void sim_repair_damaged(struct core_env *env, enum core_damage damage, const cha
 {
     struct sim_member *m = container_of(env, struct sim_member, env);
     const struct repair_log log = sim_repair_log(m);
-    restart(m, repair_log_classify(&log, damage), reason);
+    enum repair_kind kind;
+    if (repair_log_classify(&log, damage, &kind) != 0) {
+        kind = REPAIR_WAL; /* restarts without a mark */
+    }
+    restart(m, kind, reason);
 }
 
 void sim_repair_removed(struct sim_member *m)

@@ -439,7 +439,7 @@ int repair_log_need(const struct repair_log *log, enum repair_kind kind, uint64_
     return error;
 }
 
-enum repair_kind repair_log_classify(const struct repair_log *log, enum core_damage damage)
+int repair_log_classify(const struct repair_log *log, enum core_damage damage, enum repair_kind *kind)
 {
     static const enum repair_kind kinds[] = {[CORE_DAMAGE_LOG] = REPAIR_WAL,
                                              [CORE_DAMAGE_DATABASE] = REPAIR_DATABASE,
@@ -447,13 +447,13 @@ enum repair_kind repair_log_classify(const struct repair_log *log, enum core_dam
                                              [CORE_DAMAGE_DIVERGED] = REPAIR_REPLACE,
                                              [CORE_DAMAGE_UNSEEN_WRITES] = REPAIR_REPLACE,
                                              [CORE_DAMAGE_LOST_ENTRIES] = REPAIR_REPLACE};
-    if (damage == CORE_DAMAGE_UNSEEN_WRITES) {
-        (void)repair_marks_set(log, REPAIR_MARK_KEEP); /* first, because the next mark alone lets the member join */
+    *kind = kinds[damage];
+    if (damage != CORE_DAMAGE_DIVERGED && damage != CORE_DAMAGE_UNSEEN_WRITES) {
+        return 0;
     }
-    if (damage == CORE_DAMAGE_DIVERGED || damage == CORE_DAMAGE_UNSEEN_WRITES) {
-        (void)repair_marks_set(log, REPAIR_MARK_DIVERGED); /* repair_log_need reports it if marks cannot be written */
-    }
-    return kinds[damage];
+    /* In this order, because the second mark alone lets the member join. */
+    const int error = damage == CORE_DAMAGE_UNSEEN_WRITES ? repair_marks_set(log, REPAIR_MARK_KEEP) : 0;
+    return error != 0 ? error : repair_marks_set(log, REPAIR_MARK_DIVERGED);
 }
 
 bool repair_note_conflict(const struct repair_log *log, unsigned flags, bool self_heals)

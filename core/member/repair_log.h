@@ -105,7 +105,7 @@ enum repair_mark {
      * operator's answer to that conflict, and not left over from before the restore. */
     REPAIR_MARK_WARNED = 8192,
     REPAIR_MARK_RECONSIDER = 16384, /* the last run has restarted in order to join a restore */
-    /* The learner for this member is older than the conflict, so it is no decision to drop this member's writes. */
+    /* A learner for this member may predate the conflict, so it is no decision to drop this member's writes. */
     REPAIR_MARK_KEEP = 32768,
 };
 
@@ -123,8 +123,9 @@ int repair_log_need(const struct repair_log *log, enum repair_kind kind, uint64_
                     const char *cause);
 
 /* For core_env.damaged: the kind of repair that the damage needs, for repair_log_need. If the next start must know more
- * than that kind, this sets the mark for it. */
-enum repair_kind repair_log_classify(const struct repair_log *log, enum core_damage damage);
+ * than that kind, this sets the mark for it. After an error the host must stop without repair_log_need, whose mark
+ * alone would let the next start drop writes. */
+int repair_log_classify(const struct repair_log *log, enum core_damage damage, enum repair_kind *kind);
 
 /* Sets the marks for the flags of core_history_conflict. Returns true if the host must restart the member now. */
 bool repair_note_conflict(const struct repair_log *log, unsigned flags, bool self_heals);

@@ -8,7 +8,7 @@
  *                             transfer leadership before it restarts.
  *   CORE_DAMAGE_DIVERGED      the leader's log contradicts an entry that this member has committed; or this member has
  *                             founded a second cluster (core/fence.h). The core ignores its peers from then on.
- *   CORE_DAMAGE_UNSEEN_WRITES that second cluster has writes, and the first already has a learner for this member.
+ *   CORE_DAMAGE_UNSEEN_WRITES that second cluster may have writes, and the first may have a learner for this member.
  *   CORE_DAMAGE_LOST_ENTRIES  the leader knows of acknowledged entries that the log lacks; or the log has only the
  *                             bootstrap entries, and a peer knows this member as started; or this member yields to an
  *                             older history (core/fence.h). The core ignores its peers from then on. It reports this

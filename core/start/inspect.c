@@ -224,6 +224,19 @@ static void describe_backend(struct start *start)
     }
 }
 
+/* A full disk can take a mark, which is an empty file, and still refuse the record of its cause. */
+static const char *cause_of_marks(unsigned marks)
+{
+    if ((marks & REPAIR_MARK_KEEP) != 0) {
+        return "this member has bootstrapped a second cluster";
+    }
+    if ((marks & REPAIR_MARK_DIVERGED) == 0) {
+        return "the WAL lacks acknowledged entries";
+    }
+    return (marks & REPAIR_MARK_LOST) != 0 ? "this member's history differs from its peers'"
+                                           : "a start with --force-new-cluster was interrupted";
+}
+
 static void apply_marks(struct start *start)
 {
     const struct start_files *files = &start->facts.files;
@@ -235,11 +248,7 @@ static void apply_marks(struct start *start)
     const bool may_rejoin = start->settings.self_heal != SELF_HEAL_OFF && !start_forces(&start->settings, files->marks);
     if ((marks & (REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED)) != 0 ||
         (empty && (marks & (REPAIR_MARK_JOINING | REPAIR_MARK_ASKED)) != 0)) {
-        found(start, START_ENTRIES_LOST,
-              start_recorded_cause(start, REPAIR_REPLACE,
-                                   (marks & (REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED)) == REPAIR_MARK_DIVERGED
-                                       ? "a start with --force-new-cluster was interrupted"
-                                       : "the WAL lacks acknowledged entries"));
+        found(start, START_ENTRIES_LOST, start_recorded_cause(start, REPAIR_REPLACE, cause_of_marks(marks)));
     } else if (empty) {
         found(start, START_EMPTY, mem_strdup("the data directory is empty"));
     } else if (files->damage == START_INTACT && may_rejoin &&

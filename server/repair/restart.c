@@ -224,7 +224,14 @@ void repair_restart_damaged(struct core_env *env, enum core_damage damage, const
 {
     (void)env;
     const struct member *member = process.member;
-    const enum repair_kind kind = member != NULL ? repair_log_classify(member->repairs, damage) : REPAIR_REPLACE;
+    enum repair_kind kind = REPAIR_REPLACE;
+    const int error = member != NULL ? repair_log_classify(member->repairs, damage, &kind) : 0;
+    if (error != 0) {
+        log_fatal("failed to record a conflict with another history; make the data directory writable, and start the "
+                  "member again",
+                  log_str("data-dir", member->config->data_dir), log_str("cause", reason),
+                  log_str("error", error_text(error)));
+    }
     if (kind != REPAIR_HASH && kind != REPAIR_DATABASE) {
         repair_restart(kind, reason);
     } else if (restart_after_transfer(kind, reason)) {

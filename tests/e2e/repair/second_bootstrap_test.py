@@ -17,7 +17,7 @@ def keys(member):
     return kedgectl("get", "", "--prefix", "--keys-only", "--consistency=s", endpoints=member.endpoint).out.split()
 
 
-@pytest.mark.parametrize("writes", [False, True])
+@pytest.mark.parametrize("writes", ["", "put new v", "lease grant 600", "role add new"])
 def test_a_second_cluster_joins_automatically_only_without_writes(writes):
     cluster = Cluster(1, "--strict-reconfig-check=false").start()
     first, second = cluster.members[0], cluster.joining()
@@ -32,7 +32,7 @@ def test_a_second_cluster_joins_automatically_only_without_writes(writes):
     shutil.rmtree(first.data)
     first.start()
     if writes:
-        check_equal("put", kedgectl("put", "new", "v", endpoints=first.endpoint).status, 0)
+        check_equal(writes, kedgectl(*writes.split(), endpoints=first.endpoint).status, 0)
     second.start()
     if writes:
         advice = last_advice(first, "another history")

@@ -13,12 +13,13 @@
 static struct cluster_fixture c;
 static struct arena arena;
 static unsigned losses;
+static bool keeps_writes;
 static char loss_reason[400];
 
 static void damaged(struct core_env *env, enum core_damage damage, const char *reason)
 {
     (void)env;
-    assert_int_equal(damage, CORE_DAMAGE_DIVERGED);
+    assert_int_equal(damage, keeps_writes ? CORE_DAMAGE_UNSEEN_WRITES : CORE_DAMAGE_DIVERGED);
     snprintf(loss_reason, sizeof loss_reason, "%s", reason);
     losses++;
 }
@@ -248,6 +249,54 @@ static void test_a_lone_bootstrap_yields_to_data_without_a_start_time(void **sta
     assert_int_equal(losses, 1);
 }
 
+static void start_and_put(void)
+{
+    struct bed_request put = {0};
+    start(1);
+    assert_int_equal(core_fixture_put(&c.beds[0], &put, "key", "value", 0), 0);
+    cluster_fixture_advance(&c, 1);
+    assert_int_equal(put.ended, 1);
+}
+
+/* Reports an older history that lists no learner for the first member. */
+static void yield_to_peer(bool has_quorum)
+{
+    Kedgepb__History *other = core_history_describe(c.beds[0].core, &arena);
+    other->id++;
+    other->start -= 10;
+    other->standing->has_quorum = has_quorum;
+    c.beds[0].env.damaged = damaged;
+    core_history_conflict(c.beds[0].core, other, &arena);
+    assert_int_equal(losses, 1);
+}
+
+static void test_a_quorum_proves_that_no_learner_waits(void **state)
+{
+    (void)state;
+    start_and_put();
+    yield_to_peer(true);
+}
+
+static void test_a_second_bootstrap_keeps_its_writes_if_the_peer_has_no_quorum(void **state)
+{
+    (void)state;
+    start_and_put();
+    keeps_writes = true;
+    yield_to_peer(false);
+}
+
+static void test_a_second_bootstrap_keeps_writes_that_are_only_in_its_log(void **state)
+{
+    (void)state;
+    start_and_put();
+    c.beds[0].log_held = true;
+    core_fixture_crash(&c.beds[0]);
+    assert_int_equal(kv_revision(c.beds[0].kv), 1);
+    keeps_writes = true;
+    yield_to_peer(false);
+    c.beds[0].log_held = false;
+}
+
 static void test_a_lone_member_of_another_origin_never_yields(void **state)
 {
     (void)state;
@@ -286,6 +335,7 @@ static int tear_down(void **state)
     arena_free(&arena);
     c = (struct cluster_fixture){0};
     losses = 0;
+    keeps_writes = false;
     return 0;
 }
 
@@ -304,6 +354,9 @@ int main(void)
         TEST(test_a_conflict_ends_when_the_member_is_removed),
         TEST(test_a_lone_bootstrap_yields_only_to_an_older_history),
         TEST(test_a_lone_bootstrap_yields_to_data_without_a_start_time),
+        TEST(test_a_quorum_proves_that_no_learner_waits),
+        TEST(test_a_second_bootstrap_keeps_its_writes_if_the_peer_has_no_quorum),
+        TEST(test_a_second_bootstrap_keeps_writes_that_are_only_in_its_log),
         TEST(test_a_lone_member_of_another_origin_never_yields),
         TEST(test_a_snapshot_that_was_restored_alone_yields_to_a_quorum_that_lists_it),
     };

@@ -371,7 +371,9 @@ static void test_writes_that_the_others_lack_are_not_given_up_automatically(void
 {
     (void)state;
     write_wal(2, OURS);
-    assert_int_equal(repair_log_classify(&w.settings.log, CORE_DAMAGE_DIVERGED), REPAIR_REPLACE);
+    enum repair_kind kind;
+    assert_int_equal(repair_log_classify(&w.settings.log, CORE_DAMAGE_DIVERGED, &kind), 0);
+    assert_int_equal(kind, REPAIR_REPLACE);
     w.settings.self_heal = SELF_HEAL_REPLACE;
     assert_stopped(run(), START_REFUSED, START_FOREIGN_CLUSTER);
     assert_int_equal(w.peers[0].replacements + w.peers[1].replacements, 0);
