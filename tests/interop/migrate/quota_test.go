@@ -148,9 +148,17 @@ func (f *nearlyFull) put(first, count int) (revision int64) {
 	return revision
 }
 
+// compact waits for every member, because Physical covers only the one that gets the request.
 func (f *nearlyFull) compact(revision int64) {
 	_, err := pb.NewKVClient(f.leader.Conn()).Compact(f.ctx, &pb.CompactionRequest{Revision: revision, Physical: true})
 	f.check(err)
+	finished := fmt.Sprintf(`"finished scheduled compaction","compact-revision":%d,`, revision)
+	for _, n := range f.c.Nodes() {
+		for n.Count(finished) == 0 {
+			f.check(f.ctx.Err())
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
 }
 
 // dbSize is the size after a commit, which Hash forces.
