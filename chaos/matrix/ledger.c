@@ -84,6 +84,19 @@ static void excuse_wrong_value(struct trial *t)
     }
 }
 
+/* Stopped members with a corrupt database and only the end of a WAL. Nothing can be rebuilt from their files. */
+static unsigned unusable_slots(struct trial *t)
+{
+    unsigned slots = 0;
+    each_member(m, t)
+    {
+        if (m->stopped && m->cannot_rebuild && m->machine.volume.fault != BACKEND_SOUND) {
+            slots |= member_bit(m);
+        }
+    }
+    return slots;
+}
+
 /* A member that takes its database for intact purges its WAL as usual. Once it knows better, it must keep a WAL from which
  * it can rebuild the database. */
 void ledger_record_purge(struct member *m)
@@ -100,7 +113,7 @@ void ledger_record_purge(struct member *m)
     m->cannot_rebuild |= fault == BACKEND_LATENT && write_set_is_empty(member_holds(m));
     t->ledger.is_due = true;
     if (m->cannot_rebuild) {
-        ledger_excuse(t, COUNT_LIMIT_PURGED, missing_from(t, trial_slots(t), purged));
+        ledger_excuse(t, COUNT_LIMIT_PURGED, missing_from(t, trial_slots(t) & ~unusable_slots(t), purged));
     }
 }
 
