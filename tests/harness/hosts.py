@@ -7,6 +7,7 @@ The user kedge is another name for root, so `runuser` only runs its command.
 """
 
 import contextlib
+import ctypes
 import glob
 import os
 import shlex
@@ -14,6 +15,7 @@ import shutil
 import signal
 import subprocess
 import time
+from collections.abc import Iterator
 
 UNIT = os.path.abspath("deploy/systemd/kedge.service")
 OPERATOR_ADDRESS = "10.0.0.254"
@@ -95,6 +97,11 @@ def write(path: str, text: str, mode: int = 0o644) -> None:
     os.chmod(path, mode)
 
 
+def set_network(descriptor: int) -> None:
+    if ctypes.CDLL(None, use_errno=True).setns(descriptor, 0) != 0:
+        raise OSError(ctypes.get_errno(), "cannot enter a network namespace")
+
+
 class Hosts:
     def __init__(self, directory: str, built: str = "build") -> None:
         self.top = os.path.join(directory, ".hosts")
@@ -138,6 +145,27 @@ class Hosts:
             f"mount --bind {shlex.quote(root)}/etc /etc",
         ]
         write(f"{root}/pid", str(self.hold([*self.enter, *UNSHARE], "; ".join(setup))))
+
+    def network_of(self, address: str) -> list[str]:
+        """The start of a command that runs in this host's network, with the caller's files. It needs root."""
+        with open(os.path.join(self.top, address, "pid"), encoding="utf-8") as file:
+            return ["nsenter", "--net", "--target", file.read()]
+
+    def drop_packets(self, address: str, targets: list[str]) -> None:
+        """From now on, the host's packets to exactly these addresses vanish without an error, as behind a dead switch."""
+        lines = ["neighbor flush dev eth0 nud permanent"]
+        lines += [f"neighbor replace {target} dev eth0 lladdr 02:00:00:00:00:00 nud permanent" for target in targets]
+        subprocess.run([*self.network_of(address), "ip", "-batch", "-"], input="\n".join(lines) + "\n", text=True, check=True)
+
+    @contextlib.contextmanager
+    def as_operator(self) -> Iterator[None]:
+        """Moves this thread, and the threads and processes that it starts, into the operator's network. It needs root."""
+        with open("/proc/thread-self/ns/net", "rb") as own, open(f"/proc/{self.operator}/ns/net", "rb") as operator:
+            set_network(operator.fileno())
+            try:
+                yield
+            finally:
+                set_network(own.fileno())
 
     def close(self) -> None:
         write(os.path.join(self.top, "closed"), "")
