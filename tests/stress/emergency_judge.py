@@ -21,8 +21,10 @@ class Outcome:
 
     def summary(self) -> str:
         if self.readable is not None:
-            return f"the chosen side serves, {self.clusters} in all"
-        return f"the chosen side does not serve, {self.clusters} in all"
+            return f"the chosen side serves, serving clusters: {self.clusters}"
+        if self.is_overtaken():
+            return f"the chosen side was overtaken, serving clusters: {self.clusters}"
+        return f"the chosen side does not serve, serving clusters: {self.clusters}"
 
 
 def violations(kedge: Outcome, etcd: Outcome) -> list[str]:
