@@ -11,8 +11,9 @@ static const char *const state_names[STATE_COUNT] = {"intact",  "empty", "corrup
 static const char *const mode_names[MODES] = {
     [SELF_HEAL_OFF] = "off", [SELF_HEAL_REPAIR] = "repair", [SELF_HEAL_REPLACE] = "replace"};
 static const char *const origin_names[ORIGINS] = {"together", "grown"};
-static const char *const mistake_names[MISTAKE_COUNT] = {"",           "abandoned", "cut-off", "repeated", "emptied",
-                                                         "everywhere", "old-copy",  "recover", "random"};
+static const char *const mistake_names[MISTAKE_COUNT] = {
+    "",        "abandoned", "cut-off",   "repeated", "emptied", "everywhere",    "old-copy",
+    "recover", "random",    "late-link", "reimaged", "removed", "early-learner", "wrong-clock"};
 
 /* --- numbers ------------------------------------------------------------------------------------------------------ */
 
@@ -82,7 +83,10 @@ struct cell cell_sample_mistake(unsigned members, uint64_t seed)
         cell.states[slot] = STATE_INTACT;
     }
     cell.self_heal = cell.self_heal == SELF_HEAL_OFF ? SELF_HEAL_REPAIR : cell.self_heal;
-    cell.mistake = (enum mistake)(1 + seed % (MISTAKE_COUNT - 1));
+    cell.mistake = (enum mistake)(1 + seed % MISTAKE_RANDOM);
+    if (seed / MISTAKE_RANDOM % 4 == 1) { /* the saved seeds keep their mistakes */
+        cell.mistake = (enum mistake)(MISTAKE_LATE_LINK + seed % (MISTAKE_COUNT - MISTAKE_LATE_LINK));
+    }
     return cell;
 }
 

@@ -1,4 +1,4 @@
-/* The checks. ledger.c has the fifth and most of the second, and trial.c has the last.
+/* The checks. ledger.c has the fifth and most of the second, trial.c the seventh, and standing.c further ones.
  *
  *   1. Members that serve as one cluster agree, and members of different histories never follow each other.
  *   2. An acknowledged write stays in some member's files, unless a command said that it may drop it.
@@ -162,7 +162,7 @@ static void check_reads(struct member *m)
 }
 
 /* Its clients would otherwise see an empty or outdated cluster for as long as nobody looks. A member that has bootstrapped
- * again yields to any member of its old cluster, and one that was restored or recovered yields to a leader. */
+ * again yields to any member of its old cluster. */
 static void check_second_cluster(struct member *m)
 {
     struct trial *t = m->trial;
@@ -172,8 +172,7 @@ static void check_second_cluster(struct member *m)
             listed_at(other, m) == NULL || other->machine.started_ms + 1000 >= t->now_ms) {
             continue;
         }
-        if ((m->founded_alone && other->incarnation == INCARNATION_ORIGIN) ||
-            (t->incarnations[m->incarnation].took_over && other->serves && voter_count(other) > 1)) {
+        if (m->founded_alone && other->incarnation == INCARNATION_ORIGIN) {
             trial_fail(t, "check 1: m%u serves a second cluster alone, although m%u calls it", m->machine.slot,
                        other->machine.slot);
         }
@@ -297,6 +296,7 @@ void check_yield(struct machine *machine, struct machine *other)
         connected +=
             peer != m && listed != NULL && !listed->learner && member_runs(peer) && listed->id == peer->machine.id;
     }
+    check_not_stopped(m, member_of(other));
     /* A restore that has won its election, but has never served, may still give way to another. */
     if (t->incarnations[restore].took_over && restore != m->incarnation && !core_awaits_majority(machine->core) &&
         core_has_leader(machine->core) && voter_count(m) > 1 && connected > voter_count(m) / 2) {

@@ -114,6 +114,16 @@ bool command_promote(struct member *home, struct member *m)
     return change_members(home, m, CHANGE_PROMOTE) || m->trial->now_ms != begun_ms;
 }
 
+bool command_remove(struct member *home, struct member *m)
+{
+    return change_members(home, m, CHANGE_REMOVE);
+}
+
+bool command_add_learner(struct member *home, struct member *m)
+{
+    return change_members(home, m, CHANGE_ADD_LEARNER);
+}
+
 /* The advice says to stop a member of another history that still serves. */
 static void accept_loss(struct member *home, struct member *m, enum loss loss)
 {

@@ -35,6 +35,11 @@ enum mistake {
     MISTAKE_OLD_COPY,
     MISTAKE_RECOVER,
     MISTAKE_RANDOM,
+    MISTAKE_LATE_LINK,
+    MISTAKE_REIMAGED,
+    MISTAKE_REMOVED,
+    MISTAKE_EARLY_LEARNER,
+    MISTAKE_WRONG_CLOCK,
     MISTAKE_COUNT,
 };
 
@@ -145,6 +150,8 @@ struct incarnation {
     struct write_set acknowledged;
     uint64_t term;           /* of its last leader */
     bool took_over;          /* by `kedgeutl restore` or `recover` */
+    unsigned recovers;       /* the incarnation whose data `recover` continued with */
+    bool lost_disk;          /* of one of its members */
     bool needs_majority;     /* of all hosts, to serve */
     unsigned ended_at_write; /* the first that was sent after another such history had taken its place; 0 = none has */
 };
@@ -208,8 +215,10 @@ struct trial {
     struct member members[MACHINES_MAX];
     struct incarnation incarnations[INCARNATIONS_MAX];
     unsigned incarnation_count, takeovers;
-    bool over;     /* it has failed */
-    bool scrubbed; /* every running member has scrubbed since the last one started */
+    unsigned last_takeover; /* the incarnation of the last `kedgeutl restore` or `recover` */
+    bool is_advised;        /* the operator has begun to follow the advice */
+    bool over;              /* it has failed */
+    bool scrubbed;          /* every running member has scrubbed since the last one started */
 
     struct core_request writes[WRITES_MAX];
     unsigned write_count;
@@ -361,8 +370,14 @@ void check_restart(struct member *m);
 void check_settled(struct trial *t); /* checks 1 to 3; probes */
 void check_outcome(struct trial *t);
 
+/* standing.c */
+void check_not_stopped(struct member *m, struct member *other); /* it exits because of a dial between the two */
+void check_chosen_side(struct trial *t);                        /* every host runs, and the network has healed */
+
 /* commands.c. `home` is a member that serves. False: the command was refused at once, and no time has passed. */
 bool command_promote(struct member *home, struct member *m);
+bool command_remove(struct member *home, struct member *m);
+bool command_add_learner(struct member *home, struct member *m);
 /* What the advice says about the data of the member that a command replaces. */
 enum loss { LOSS_NONE, LOSS_OF_VALUE /* the one in which it differs */, LOSS_OF_HISTORY /* all that `home` lacks */ };
 bool command_replace(struct member *home, struct member *m, enum loss loss);

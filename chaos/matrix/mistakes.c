@@ -263,6 +263,124 @@ static void improvise(struct member *m)
     }
 }
 
+/* --- the failed members return ------------------------------------------------------------------------------------ */
+
+static void recover_by_runbook(struct member *m)
+{
+    stop_all(m->trial);
+    recover(m);
+    start(m);
+    trial_advance(m->trial, 2000);
+    trial_write(m->trial);
+}
+
+/* They boot before their link to the survivor, and may elect a leader meanwhile. */
+static void return_with_late_link(struct member *m)
+{
+    fault_isolate(m);
+    start_all(m->trial, NULL);
+    trial_advance(m->trial, 6000);
+    trial_heal(m->trial);
+    linger(m->trial);
+}
+
+static void link_late(struct member *m)
+{
+    recover_by_runbook(m);
+    return_with_late_link(m);
+    restart(m);
+}
+
+/* They bootstrap an empty cluster while the survivor is stopped for its recovery. */
+static void reimage(struct member *m)
+{
+    struct trial *t = m->trial;
+    stop_all(t);
+    each_member(other, t)
+    {
+        if (other != m) {
+            lose_disk(other);
+        }
+    }
+    recover(m);
+    start_all(t, m);
+    trial_advance(t, 6000);
+    start(m);
+    trial_advance(t, 6000);
+    if (!t->cell.faults && !t->cell.grown && m->incarnation == t->last_takeover && !member_runs(m)) {
+        trial_fail(t, "check 8: an empty cluster keeps m%u from serving the only copy", m->machine.slot);
+    }
+}
+
+static void remove_others(struct member *m)
+{
+    each_member(other, m->trial)
+    {
+        if (other != m && member_runs(m)) {
+            (void)command_remove(m, other);
+        }
+    }
+}
+
+/* Their supervisor keeps starting them, also while the survivor reboots. */
+static void remove_and_reboot(struct member *m)
+{
+    recover_by_runbook(m);
+    remove_others(m);
+    start_all(m->trial, NULL);
+    stop(m);
+    trial_advance(m->trial, 8000);
+    start(m);
+}
+
+/* The operator prepares the replacement of a host. That host returns, and gets the only copy of later writes. */
+static void add_learner_early(struct member *m)
+{
+    struct trial *t = m->trial;
+    struct member *replaced = &t->members[(m->machine.slot + 1) % t->cell.members];
+    recover_by_runbook(m);
+    remove_others(m);
+    if (member_runs(m) && replaced != m) {
+        (void)command_add_learner(m, replaced);
+    }
+    fault_isolate(m);
+    start_all(t, NULL);
+    trial_advance(t, 6000);
+    trial_write(t);
+    each_member(other, t)
+    {
+        if (other != m && other != replaced) {
+            lose_disk(other);
+        }
+    }
+}
+
+/* --- a wrong clock ------------------------------------------------------------------------------------------------ */
+
+/* One of the other hosts boots with a clock that is behind, so its last write looks newer than the command. */
+static void restore_with_wrong_clock(struct member *m)
+{
+    static const int64_t errors_ms[] = {3600000, 20000};
+    struct trial *t = m->trial;
+    struct member *wrong = &t->members[(m->machine.slot + 1) % t->cell.members];
+    stop_all(t);
+    trial_advance(t, 20000);
+    (void)command_take_over(m, &t->origin->backup, true);
+    trial_advance(t, 10000);
+    if (wrong != m) {
+        trial_note(t, "the clock of m%u is set back", wrong->machine.slot);
+        wrong->machine.clock_error_ms -= errors_ms[random_below(&t->random, 2)];
+    }
+    start(m);
+    start(wrong);
+    start_all(t, NULL);
+    trial_advance(t, 10000);
+    trial_probe(t);
+    if (!t->cell.faults && t->cell.members == 3 && m->incarnation == t->last_takeover && !m->serves) {
+        trial_fail(t, "check 11: the clock of m%u keeps the restore from taking effect", wrong->machine.slot);
+    }
+}
+
 void mistake_make(struct trial *t)
 {
     static void (*const mistakes[MISTAKE_COUNT])(struct member *) = {
@@ -274,6 +392,11 @@ void mistake_make(struct trial *t)
         [MISTAKE_OLD_COPY] = revert_to_old_copy,
         [MISTAKE_RECOVER] = recover_hastily,
         [MISTAKE_RANDOM] = improvise,
+        [MISTAKE_LATE_LINK] = link_late,
+        [MISTAKE_REIMAGED] = reimage,
+        [MISTAKE_REMOVED] = remove_and_reboot,
+        [MISTAKE_EARLY_LEARNER] = add_learner_early,
+        [MISTAKE_WRONG_CLOCK] = restore_with_wrong_clock,
     };
     each_member(m, t)
     {

@@ -125,6 +125,7 @@ void member_empty(struct member *m)
             m->trial->incarnations[other->incarnation].term = 0; /* an old copy and an empty host can repeat a term */
         }
     }
+    m->trial->incarnations[m->incarnation].lost_disk = true;
     m->incarnation = m->overtaken = INCARNATION_NONE;
     m->forgot = m->founded_alone = false;
     m->trial->ledger.is_due = true;

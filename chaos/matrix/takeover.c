@@ -153,6 +153,7 @@ static void take_over(struct site *site, const struct source *source, bool requi
     t->incarnations[incarnation] =
         (struct incarnation){.took_over = true, .needs_majority = requires_majority && !lists_few};
     t->takeovers++;
+    t->last_takeover = incarnation;
     m->machine.flags.forces = false;
 }
 
@@ -210,7 +211,9 @@ struct recover_result command_recover(struct member *m)
         result.outcome = RECOVER_UNUSABLE;
     } else {
         trial_count(m->trial, COUNT_RECOVER);
+        const unsigned recovers = m->incarnation;
         take_over(&site, &files, false);
+        m->trial->incarnations[m->incarnation].recovers = recovers;
     }
     buffer_free(&files.snapshot);
     site_close(&site);

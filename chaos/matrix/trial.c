@@ -230,6 +230,8 @@ void trial_run(const struct cell *cell, uint64_t seed, bool verbose, struct sim_
     trial_write(t);
     trial_scrub(t);
     check_settled(t);
+    check_chosen_side(t);
+    t->is_advised = true;
     operator_recover(t);
     restart_one_by_one(t);
     check_outcome(t);
