@@ -53,7 +53,12 @@
     X(JOIN_DROPS_NEWER_WRITES, "a member joins a restore although it has later writes")                                \
     X(RESTORE_STOPS_QUORUM, "a member that has a leader stops for a restored member")                                  \
     X(OVERTAKEN_FORGOTTEN, "a restored member forgets that the cluster has moved on")                                  \
-    X(RESTORE_SERVES_ALONE, "a member that was restored with --require-majority is the only voter")
+    X(RESTORE_SERVES_ALONE, "a member that was restored with --require-majority is the only voter")                    \
+    X(QUORUM_STOPS_RECOVERY, "a quorum of old members stops an only voter that has acknowledged writes")               \
+    X(RECOVERY_DISMISSES_NOBODY, "the old members keep serving beside a recovery")                                     \
+    X(DISMISSAL_FORGOTTEN, "a dismissed member runs again while the recovered one is down")                            \
+    X(CLOCK_DECIDES, "one member's wrong clock keeps the others from joining a restore")                               \
+    X(ANY_LEARNER_DROPS_WRITES, "a member gives up its writes for a learner that was added before them")
 
 #ifdef KEDGE_CANARIES
 

@@ -55,13 +55,6 @@ bool core_expects(const struct core *core, uint64_t id)
            takeover_place_of(member, core->fence.takeover.command_ms != 0) == KEDGEPB__STANDING__PLACE__EXPECTED;
 }
 
-bool core_stops_other_history(const struct core *core, uint64_t id)
-{
-    const enum kv_lineage_origin origin = core_lineage(core)->origin;
-    return kv_member_removed(core->kv, id) && origin != KV_LINEAGE_RESTORE && origin != KV_LINEAGE_DIVERGED &&
-           origin != KV_LINEAGE_LEGACY;
-}
-
 bool fence_caught_up(const struct core *core)
 {
     return core->applied >= core->fence.start_commit && kv_member(core->kv, core->config.member_id) != NULL;
@@ -127,7 +120,6 @@ static bool has_quorum(const struct core *core)
 static void describe_self(const struct core *core, Kedgepb__History *out, struct arena *arena)
 {
     const struct kv_member *self = kv_member(core->kv, core->config.member_id);
-    out->member_id = core->config.member_id;
     out->name = takeover_name(core->config.name, out->member_id, arena);
     if (core->config.client_url_count > 0 && strlen(core->config.client_urls[0]) < URL_BYTES) {
         out->client_url = arena_printf(arena, "%s", core->config.client_urls[0]);
@@ -145,18 +137,18 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
     const struct kv_lineage *lineage = core_lineage(core);
     struct takeover_state state = core->fence.takeover;
     state.set_back_ms += takeover_set_back_ms(core->fence.clock_base_ms, core->wall_ms - (int64_t)core->now_ms);
-    Kedgepb__History *out = takeover_describe(&state, core->kv, propose_wall_now_ms(core), arena);
+    Kedgepb__History *out = takeover_describe(&state, core->kv, core->config.member_id, core->config.cluster_id,
+                                              propose_wall_now_ms(core), arena);
     out->id = core_history(core);
     out->fingerprint = lineage->fingerprint;
     out->origin = lineage->origin;
     out->start = lineage->start_s;
     out->keys = kv_stats(core->kv).keys;
     out->has_leader = core->leader != RAFT_NONE;
-    out->standing->cluster_id = core->config.cluster_id;
     out->standing->corrupt = core->restart != NULL && core->cannot_rebuild;
     out->standing->has_quorum = has_quorum(core);
     out->has_leader &= raft_status(core->raft).voter || has_quorum(core); /* only a voter times out on its leader */
-    out->standing->declines = core->fence.declines;
+    out->standing->list_may_lag = !raft_status(core->raft).conf_is_current;
     out->standing->empty =
         !out->standing->pending && out->revision <= 1 && raft_term_at(core->raft, raft_last_index(core->raft)) <= 1;
     describe_self(core, out, arena);
@@ -177,12 +169,14 @@ static bool yields_to(const Kedgepb__History *own, const Kedgepb__History *other
            (is_older || outvotes) && !other->standing->pending && !CANARY(SECOND_CLUSTER_SERVES);
 }
 
-/* `snapshot restore` with the flags of a cluster's first member makes a cluster of one, under the same ID. */
+/* `snapshot restore` with the flags of a cluster's first member makes a cluster of one, under the same ID. It stands once
+ * it has a write. Only its first run knows that it has none. */
 static bool was_restored_alone(const struct core *core, const Kedgepb__History *own, const Kedgepb__History *other)
 {
-    return own->origin == KV_LINEAGE_RESTORE && own->voters == 1 && core->fence.takeover.command_ms == 0 &&
-           takeover_place(other, own) == KEDGEPB__STANDING__PLACE__VOTER && other->standing->has_quorum &&
-           other->voters > 1 && !kv_member_removed(core->kv, other->member_id);
+    const struct fence *fence = &core->fence;
+    return own->origin == KV_LINEAGE_RESTORE && fence->takeover.command_ms == 0 && fence->start_last == 1 &&
+           fence->takeover.write_ms == core->config.takeover.write_ms && other->standing->has_quorum &&
+           other->voters > 1 && takeover_place(other, own) == KEDGEPB__STANDING__PLACE__VOTER;
 }
 
 /* After a crash, acknowledged writes can be in the log alone. Users, roles and leases do not change the revision. */
@@ -190,12 +184,6 @@ static bool may_have_writes(struct core *core)
 {
     return core->applied < core->fence.start_last || kv_revision(core->kv) > 1 || kv_auth(core->kv)->revision > 1 ||
            lease_count(kv_leases(core->kv)) > 0;
-}
-
-/* A peer without a quorum may have an old member list, which proves nothing. */
-static bool no_learner_waits(const Kedgepb__History *own, const Kedgepb__History *other)
-{
-    return other->standing->has_quorum && takeover_place(other, own) != KEDGEPB__STANDING__PLACE__ADDED;
 }
 
 static void yield_if_younger(struct core *core, const Kedgepb__History *own, const Kedgepb__History *other)
@@ -211,9 +199,8 @@ static void yield_if_younger(struct core *core, const Kedgepb__History *own, con
                          "a cluster that lists it",
                          other->name, other->peer_urls));
     } else if (may_yield && yields_to(own, other)) {
-        const bool unseen = may_have_writes(core) && !no_learner_waits(own, other);
         repair_lost_log_report(
-            core, unseen ? CORE_DAMAGE_UNSEEN_WRITES : CORE_DAMAGE_DIVERGED,
+            core, may_have_writes(core) ? CORE_DAMAGE_UNSEEN_WRITES : CORE_DAMAGE_DIVERGED,
             arena_printf(&arena,
                          "this member has bootstrapped a second cluster: member %s at %s has an older history of "
                          "the same cluster, with revision %" PRId64 " and %" PRIu64 " key%s",
@@ -248,39 +235,56 @@ static const Kedgepb__History *with_standing(const Kedgepb__History *other, cons
     return copy;
 }
 
+static void noted(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    (void)error;
+    (void)response;
+    ((struct core_own *)request->owner)->in_flight = false;
+}
+
+/* An idle cluster that serves beside a restore would join it at its next election. An empty transaction changes nothing,
+ * but gives every member a write from after the command. */
+static void note_service(struct core *core)
+{
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    internal.txn = &txn;
+    if (!core->fence.own.in_flight && core->now_ms >= core->fence.own.retry_ms) {
+        own_propose(core, &core->fence.own, &internal, PROPOSE_OWN, noted);
+    }
+}
+
 static unsigned react(struct core *core, const Kedgepb__History *own, const Kedgepb__History *other,
                       struct takeover_verdict *verdict, struct arena *arena)
 {
     struct fence *fence = &core->fence;
     const int64_t now_ms = propose_wall_now_ms(core);
     struct takeover_party *peer = arena_alloc(arena, sizeof *peer);
-    *peer = (struct takeover_party){other, now_ms - DELIVERY_MS - core->config.election_ms, now_ms};
+    *peer = (struct takeover_party){other, now_ms - DELIVERY_MS - core->config.election_ms, now_ms,
+                                    kv_member_removed(core->kv, other->member_id)};
+    const struct takeover_party self = {own, now_ms, now_ms, false};
     const bool alone = fence->takeover.command_ms != 0 && own->voters == 1 && raft_status(core->raft).voter;
     const bool may_restart = core->config.self_heal != SELF_HEAL_OFF && core->now_ms >= fence->reconsider_ms;
-    *verdict = takeover_decide(&(struct takeover_facts){.own = {own, now_ms, now_ms},
+    *verdict = takeover_decide(&(struct takeover_facts){.own = self,
                                                         .running = true,
                                                         .alone = alone && fence_caught_up(core),
-                                                        .with_others = fence->takeover.with_others,
                                                         .cannot_join = !may_restart,
                                                         .peers = peer,
                                                         .peer_count = 1});
-    /* The restored member cannot tell how long this member's description took to arrive, so it needs the result. */
-    if (verdict->outcome == TAKEOVER_DECLINE && verdict->objection == OBJECTION_LATER_WRITES) {
-        fence->declines = other->id;
+    if (verdict->outcome == TAKEOVER_DECLINE && verdict->objection == OBJECTION_LEADER && own->standing->has_quorum &&
+        !other->standing->recovered && takeover_command_ms(peer) != 0 && !other->standing->pending) {
+        note_service(core);
     }
-    const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
-    unsigned reaction = alone && other->standing->has_quorum && !is_added && !fence->warned ? CORE_CONFLICT_WARNED : 0;
-    fence->warned |= reaction != 0;
+    const bool warns = !fence->warned && takeover_has_own_writes(&self, peer) && takeover_has_no_learner(other, own);
+    const unsigned reaction = warns ? CORE_CONFLICT_WARNED : 0;
+    fence->warned |= warns;
     if (verdict->outcome == TAKEOVER_OVERTAKEN) {
         return reaction | CORE_CONFLICT_OVERTAKEN | CORE_CONFLICT_RESTART;
     }
-    const bool may_leave = verdict->outcome == TAKEOVER_JOIN || verdict->outcome == TAKEOVER_UNSURE ||
-                           verdict->outcome == TAKEOVER_DISMISSED ||
+    const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
+    const bool may_leave = (verdict->outcome != TAKEOVER_NONE && verdict->outcome != TAKEOVER_DECLINE) ||
                            (is_added && other->standing->has_quorum && !own->has_leader);
-    if (may_leave && may_restart) {
-        reaction |= CORE_CONFLICT_RESTART;
-    }
-    return reaction;
+    return may_leave && may_restart ? reaction | CORE_CONFLICT_RESTART : reaction;
 }
 
 /* The member's own slot, or else the one that has been unused for the longest time. */
@@ -316,16 +320,56 @@ struct core_conflict core_history_conflict(struct core *core, const Kedgepb__His
     return conflict;
 }
 
+static Kedgepb__History *described(const struct core *core, const struct fence_conflict *slot, struct arena *arena)
+{
+    if (slot->until_ms <= core->now_ms) {
+        return NULL;
+    }
+    const struct bytes encoded = arena_copy(arena, buffer_bytes(&slot->description));
+    return (Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, encoded, arena, NULL);
+}
+
+/* A restore of 0.2.0 lists all earlier members as removed, but stops none of them. A recovery also lists the cluster ID. */
+static bool stops(const struct core *core, uint64_t id, const Kedgepb__History *other, struct arena *arena)
+{
+    const enum kv_lineage_origin origin = core_lineage(core)->origin;
+    if (!kv_member_removed(core->kv, id)) {
+        return false;
+    }
+    if (origin == KV_LINEAGE_FORCE_NEW || !kv_member_removed(core->kv, core->config.cluster_id)) {
+        return origin != KV_LINEAGE_RESTORE && origin != KV_LINEAGE_DIVERGED && origin != KV_LINEAGE_LEGACY;
+    }
+    const Kedgepb__History *own = core_history_describe(core, arena);
+    return other != NULL && takeover_dismisses(own, with_standing(other, own, arena), true);
+}
+
+bool core_stops_other_history(const struct core *core, uint64_t id, uint64_t history)
+{
+    static const Kedgepb__History unknown = KEDGEPB__HISTORY__INIT;
+    struct arena arena = {0};
+    const Kedgepb__History *other = history == 0 ? &unknown : NULL;
+    for (size_t i = 0; i < FENCE_CONFLICTS && other == NULL; i++) {
+        other = core->fence.conflicts[i].member_id == id ? described(core, &core->fence.conflicts[i], &arena) : NULL;
+    }
+    const bool result = stops(core, id, other != NULL && other->id == history ? other : NULL, &arena);
+    arena_free(&arena);
+    return result;
+}
+
+bool core_is_dismissed_by(const struct core *core, const Kedgepb__History *other, struct arena *arena)
+{
+    return other->standing != NULL && !core_files_missing(core) &&
+           takeover_dismisses(other, core_history_describe(core, arena), true);
+}
+
 Kedgepb__History **core_history_conflicts(const struct core *core, struct arena *arena, size_t *count)
 {
     Kedgepb__History **out = arena_alloc(arena, FENCE_CONFLICTS * sizeof *out);
     *count = 0;
     for (size_t i = 0; i < FENCE_CONFLICTS; i++) {
-        const struct fence_conflict *slot = &core->fence.conflicts[i];
-        if (slot->until_ms > core->now_ms && !core_stops_other_history(core, slot->member_id)) {
-            struct bytes encoded = arena_copy(arena, buffer_bytes(&slot->description));
-            out[*count] = (Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, encoded, arena, NULL);
-            *count += out[*count] != NULL;
+        Kedgepb__History *other = described(core, &core->fence.conflicts[i], arena);
+        if (other != NULL && !stops(core, other->member_id, other, arena)) {
+            out[(*count)++] = other;
         }
     }
     return out;

@@ -34,13 +34,15 @@ struct core_conflict {
  * copied. The result points into it and into the arena.
  *
  * The only voter of a bootstrapped cluster yields to an older history: it must have lost its disk, and had no peer to
- * ask before it bootstrapped again. The only voter from `snapshot restore` yields to a quorum that lists it. Both report
- * CORE_DAMAGE_DIVERGED or CORE_DAMAGE_UNSEEN_WRITES from inside this call. */
+ * ask before it bootstrapped again. The only voter from `snapshot restore` yields to a quorum that lists it, until its
+ * first write. Both report CORE_DAMAGE_DIVERGED or CORE_DAMAGE_UNSEEN_WRITES from inside this call. */
 struct core_conflict core_history_conflict(struct core *core, const Kedgepb__History *other, struct arena *arena);
 
-/* Whether a member of another history is told that it was removed, which stops it. A history that may be a restore never
- * does that, because a restore of 0.2.0 lists all earlier members as removed. */
-bool core_stops_other_history(const struct core *core, uint64_t id);
+/* Whether a member of another history is told that it was removed, which stops it. A restore never does that. A recovery
+ * first needs that member's description from core_history_conflict, unless its history is unknown (0). */
+bool core_stops_other_history(const struct core *core, uint64_t id, uint64_t history);
+/* `other` has told this member that it was removed. True: the host sets REPAIR_MARK_DISMISSED, and restarts it. */
+bool core_is_dismissed_by(const struct core *core, const Kedgepb__History *other, struct arena *arena);
 /* Whether a restore holds this place for a member that has not started in it yet. */
 bool core_expects(const struct core *core, uint64_t id);
 /* Whether this run started on data from `kedgeutl restore` or `recover` that no write had followed. */

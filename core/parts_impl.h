@@ -408,7 +408,7 @@ struct fence {
     uint64_t retry_ms; /* 0 = the last job did not fail */
     struct takeover_state takeover;
     int64_t clock_base_ms;  /* the wall clock minus the monotonic one, when this run started */
-    uint64_t declines;      /* for its standing */
+    struct core_own own;    /* the write that shows that this cluster has served beside a restore */
     uint64_t reconsider_ms; /* no restart for a restore before this time */
     bool warned;            /* CORE_CONFLICT_WARNED was reported */
     struct fence_conflict {

@@ -3,6 +3,7 @@
 
 #include "base/canary.h"
 #include "base/text/escape.h"
+#include "kv/cluster/lineage.h"
 
 #define MAX_AGE_MS (INT64_MAX >> 2)
 
@@ -62,7 +63,7 @@ static enum takeover_objection compare_ages(const struct takeover_party *writer,
     if (standing(writer)->empty || CANARY(JOIN_DROPS_NEWER_WRITES)) {
         return OBJECTION_NONE;
     }
-    if (write_ms == 0 || command_ms == 0) {
+    if (write_ms == 0 || command_ms == 0 || (standing(writer)->write_age_ms < 0 && !CANARY(CLOCK_DECIDES))) {
         return OBJECTION_UNKNOWN_AGE;
     }
     if (write_ms + (writer->until_ms - writer->from_ms) < command_ms) {
@@ -71,14 +72,26 @@ static enum takeover_objection compare_ages(const struct takeover_party *writer,
     return write_ms > command_ms + (restore->until_ms - restore->from_ms) ? OBJECTION_LATER_WRITES : OBJECTION_UNSURE;
 }
 
-/* What shows that the peer's cluster has moved on since the restore, if anything does. */
-static enum takeover_objection has_moved_on(const struct takeover_party *peer, const struct takeover_party *restore)
+static bool has_later_writes(const struct takeover_party *peer, const struct takeover_party *restore)
 {
-    const bool declines = restore->description->id != 0 && standing(peer)->declines == restore->description->id;
-    if (declines || (!standing(peer)->pending && compare_ages(peer, restore) == OBJECTION_LATER_WRITES)) {
-        return OBJECTION_LATER_WRITES;
+    return !standing(peer)->pending && compare_ages(peer, restore) == OBJECTION_LATER_WRITES;
+}
+
+bool takeover_has_own_writes(const struct takeover_party *member, const struct takeover_party *peer)
+{
+    if (same_history(member, peer) || standing(member)->empty || standing(member)->pending) {
+        return false;
     }
-    return standing(peer)->has_quorum ? OBJECTION_LEADER : OBJECTION_NONE;
+    if (takeover_command_ms(peer) != 0) {
+        return compare_ages(member, peer) != OBJECTION_NONE;
+    }
+    return standing(member)->source != 0 && peer->description->origin != KV_LINEAGE_FORCE_NEW;
+}
+
+bool takeover_has_no_learner(const Kedgepb__History *peer, const Kedgepb__History *member)
+{
+    return peer->id != member->id && peer->standing->has_quorum && !peer->standing->list_may_lag &&
+           takeover_place(peer, member) != KEDGEPB__STANDING__PLACE__ADDED;
 }
 
 /* --- two restores ------------------------------------------------------------------------------------------------- */
@@ -91,7 +104,7 @@ static bool gives_way(const struct takeover_party *pending, const struct takeove
     const bool same_source = own->source == theirs->source;
     if (!theirs->pending || (theirs->has_quorum && !own->has_quorum)) {
         return compare_ages(pending, other) == OBJECTION_NONE ||
-               (same_source && has_moved_on(other, pending) != OBJECTION_NONE);
+               (same_source && (theirs->has_quorum || has_later_writes(other, pending)));
     }
     if (own->has_quorum == theirs->has_quorum && pending->description->revision != other->description->revision) {
         return same_source &&
@@ -106,10 +119,12 @@ static bool gives_way(const struct takeover_party *pending, const struct takeove
 static struct takeover_verdict object(const struct takeover_party *restore, enum takeover_objection objection,
                                       const char *subject)
 {
-    const enum takeover_outcome outcome = objection == OBJECTION_NONE     ? TAKEOVER_JOIN
-                                          : objection == OBJECTION_UNSURE ? TAKEOVER_UNSURE
-                                                                          : TAKEOVER_DECLINE;
-    return (struct takeover_verdict){outcome, restore, objection, subject};
+    /* A member that declined for a wrong clock could elect a leader, and so overtake the restore. */
+    const bool asks_again =
+        objection == OBJECTION_UNSURE || (objection == OBJECTION_UNKNOWN_AGE && standing(restore)->pending);
+    const enum takeover_outcome otherwise = asks_again ? TAKEOVER_UNSURE : TAKEOVER_DECLINE;
+    return (struct takeover_verdict){objection == OBJECTION_NONE ? TAKEOVER_JOIN : otherwise, restore, objection,
+                                     subject};
 }
 
 static bool has_member(const Kedgepb__History *restore, const char *name, uint64_t address)
@@ -151,10 +166,10 @@ static struct takeover_verdict own_objection(const struct takeover_facts *f, con
         return object(restore, gives_way(&f->own, restore, f->running) ? OBJECTION_NONE : OBJECTION_OTHER_RESTORE,
                       own->name);
     }
-    if (own->has_leader) {
+    const enum takeover_objection by_age = compare_ages(&f->own, restore);
+    if (own->has_leader && by_age != OBJECTION_LATER_WRITES) {
         return object(restore, CANARY(RESTORE_STOPS_QUORUM) ? OBJECTION_NONE : OBJECTION_LEADER, own->name);
     }
-    const enum takeover_objection by_age = compare_ages(&f->own, restore);
     if (by_age != OBJECTION_NONE || own->standing->empty || own->standing->pending || !standing(restore)->pending ||
         restore->description->voters == 1) {
         return object(restore, by_age, own->name);
@@ -171,7 +186,8 @@ static struct takeover_verdict own_objection(const struct takeover_facts *f, con
                   own->name);
 }
 
-/* A member with nothing to lose must not complete a majority against one that has. */
+/* A member with nothing to lose must not complete a majority against one that has. One whose own data is older than the
+ * command needs no other member's clock: no quorum that includes it has acknowledged a later write. */
 static enum takeover_objection peer_objection(const struct takeover_facts *f, const struct takeover_party *peer,
                                               const struct takeover_party *restore)
 {
@@ -184,7 +200,12 @@ static enum takeover_objection peer_objection(const struct takeover_facts *f, co
     if (standing(peer)->pending) {
         return gives_way(peer, restore, true) ? OBJECTION_NONE : OBJECTION_OTHER_RESTORE;
     }
-    return has_moved_on(peer, restore);
+    const bool is_witness = !standing(&f->own)->empty && !standing(&f->own)->pending &&
+                            compare_ages(&f->own, restore) == OBJECTION_NONE && !CANARY(CLOCK_DECIDES);
+    if (!is_witness && has_later_writes(peer, restore)) {
+        return OBJECTION_LATER_WRITES;
+    }
+    return standing(peer)->has_quorum ? OBJECTION_LEADER : OBJECTION_NONE;
 }
 
 static struct takeover_verdict consider(const struct takeover_facts *f, const struct takeover_party *restore)
@@ -217,16 +238,52 @@ static struct takeover_verdict best_offer(const struct takeover_facts *f)
 
 /* --- stopping ----------------------------------------------------------------------------------------------------- */
 
-static enum takeover_objection overtakes(const struct takeover_facts *f, const struct takeover_party *peer)
+/* A forced start and `snapshot restore` keep old member IDs, but they are an operator's choice too. etcd stops at the
+ * first 410, so a pending recovery cannot spare a member without a history ID. */
+bool takeover_dismisses(const Kedgepb__History *recovery, const Kedgepb__History *member, bool is_removed)
 {
-    if (standing(&f->own)->pending && !leads_others(&f->own)) {
-        const bool are_equals = standing(peer)->pending && standing(&f->own)->has_quorum && !leads_others(peer);
-        return are_equals ? OBJECTION_NONE : has_moved_on(peer, &f->own);
+    const Kedgepb__Standing *command = recovery->standing;
+    if (!command->recovered || !is_removed || (member->id != 0 && member->id == recovery->id) ||
+        CANARY(RECOVERY_DISMISSES_NOBODY)) {
+        return false;
     }
-    return f->alone && leads_others(peer) && lists(peer, &f->own) ? OBJECTION_LEADER : OBJECTION_NONE;
+    if (member->id == 0) {
+        return true;
+    }
+    if (member->id == command->replaced) {
+        return !command->pending;
+    }
+    if (member->origin == KV_LINEAGE_BOOTSTRAP) {
+        return !command->pending || command->replaced != 0; /* a second bootstrap */
+    }
+    const bool is_choice = member->origin == KV_LINEAGE_FORCE_NEW || member->origin == KV_LINEAGE_RESTORE;
+    return !command->pending && (!is_choice || member->standing->source != 0);
 }
 
-static bool dismisses(const struct takeover_facts *f, const struct takeover_party *peer)
+/* Why a pending restore must not serve. Only a leader ends it, because that evidence needs no clock. */
+static struct takeover_verdict obstacle(const struct takeover_facts *f, const struct takeover_party *peer)
+{
+    const char *name = peer->description->name;
+    const bool is_dismissed = takeover_dismisses(f->own.description, peer->description, peer->is_removed);
+    if (leads_others(&f->own) || (is_dismissed && (f->running || peer->description->id != 0))) {
+        return (struct takeover_verdict){0};
+    }
+    const bool are_equals = standing(peer)->pending && standing(&f->own)->has_quorum && !leads_others(peer);
+    const enum takeover_objection why = has_later_writes(peer, &f->own) ? OBJECTION_LATER_WRITES : OBJECTION_LEADER;
+    if (standing(peer)->has_quorum && !are_equals) {
+        return (struct takeover_verdict){TAKEOVER_OVERTAKEN, NULL, why, name};
+    }
+    if (f->alone && why == OBJECTION_LATER_WRITES) {
+        return (struct takeover_verdict){TAKEOVER_HELD, NULL, why, name};
+    }
+    if (f->alone && !f->running && standing(peer)->pending && lists(peer, &f->own) &&
+        compare_ages(peer, &f->own) != OBJECTION_NONE) {
+        return (struct takeover_verdict){TAKEOVER_HELD, NULL, OBJECTION_OTHER_RESTORE, name};
+    }
+    return (struct takeover_verdict){0};
+}
+
+static bool leaves_out(const struct takeover_facts *f, const struct takeover_party *peer)
 {
     const Kedgepb__Standing__Place place = takeover_place(peer->description, f->own.description);
     const enum takeover_outcome outcome = consider(f, peer).outcome;
@@ -238,22 +295,19 @@ static bool dismisses(const struct takeover_facts *f, const struct takeover_part
 static struct takeover_verdict reason_to_stop(const struct takeover_facts *f)
 {
     struct takeover_verdict verdict = {0};
-    const bool pending = standing(&f->own)->pending;
+    const bool pending = standing(&f->own)->pending || (f->alone && CANARY(QUORUM_STOPS_RECOVERY));
     for (const struct takeover_party *peer = f->peers; peer < f->peers + f->peer_count; peer++) {
-        /* Law 12: a member that the operator has removed since the restore has no claim. */
-        const bool was_removed = f->alone && f->with_others && !pending && !lists(&f->own, peer);
-        if (same_history(peer, &f->own) || standing(peer)->empty || !is_related(peer, &f->own) || was_removed) {
+        if (same_history(peer, &f->own) || standing(peer)->empty || !is_related(peer, &f->own)) {
             continue;
         }
-        if (overtakes(f, peer) != OBJECTION_NONE) {
-            return (struct takeover_verdict){TAKEOVER_OVERTAKEN, NULL, overtakes(f, peer), peer->description->name};
+        const struct takeover_verdict found = pending ? obstacle(f, peer) : (struct takeover_verdict){0};
+        if (found.outcome == TAKEOVER_OVERTAKEN) {
+            return found;
         }
-        if (f->alone && !f->running && lists(peer, &f->own) &&
-            (standing(peer)->pending ? pending && compare_ages(peer, &f->own) != OBJECTION_NONE
-                                     : standing(peer)->has_quorum)) {
-            verdict = (struct takeover_verdict){TAKEOVER_RIVAL, NULL, OBJECTION_OTHER_RESTORE, peer->description->name};
-        } else if (dismisses(f, peer)) {
-            verdict = (struct takeover_verdict){.outcome = TAKEOVER_DISMISSED, .restore = peer};
+        if (found.outcome != TAKEOVER_NONE) {
+            verdict = found;
+        } else if (leaves_out(f, peer)) {
+            verdict = (struct takeover_verdict){.outcome = TAKEOVER_LEFT_OUT, .restore = peer};
         }
     }
     return verdict;

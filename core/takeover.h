@@ -1,11 +1,13 @@
 /* The rules by which a cluster from `kedgeutl restore` or `recover` takes the place of the old one
  * (docs/internals/backup-and-restore.md; chaos/model checks them).
  *
- *   1. The member that would lose data decides. It joins only if it reaches no leader of its own history, and its last
- *      client write is older than the command.
- *   2. One member never stops a quorum.
- *   3. A restore that the cluster has overtaken stays overtaken.
- *   4. With --require-majority, every member is restored as a voter, so Raft itself waits for a majority.
+ *   1. A restore or a recovery stands once it has acknowledged a write. Until then it is pending.
+ *   2. A recovery dismisses the old members.
+ *   3. A dismissal is durable.
+ *   4. A clock can only delay.
+ *   5. A member gives up newer writes only on a command that came after them.
+ *   6. A restore never stops a quorum. A quorum overtakes a pending restore or recovery, for good.
+ *   7. With --require-majority, every member is restored as a voter, so Raft itself waits for a majority.
  *
  * Members exchange ages instead of times, so the offsets of their clocks cancel. The start procedure decides with all
  * that its survey has found. A running member decides with each peer that it refuses, but only whether to restart.
@@ -23,10 +25,9 @@ struct takeover_state {
     uint64_t address; /* takeover_address of its configured peer URLs */
     int64_t write_ms; /* of the last client write in its log; equals command_ms until there is one */
     int64_t command_ms;
-    int64_t set_back_ms; /* by how much the clock was set back since the command, as NTP does on a new host */
-    uint64_t source;
-    bool with_others;  /* the command expected other members */
-    bool reconsidered; /* this run follows a restart for a conflict, which has changed nothing */
+    int64_t set_back_ms;       /* by how much the clock was set back since the command, as NTP does on a new host */
+    uint64_t source, replaced; /* as in struct takeover_file */
+    bool reconsidered;         /* this run follows a restart for a conflict, which has changed nothing */
 };
 
 uint64_t takeover_address(const char *const *peer_urls, size_t count);
@@ -46,9 +47,9 @@ Kedgepb__Standing__Place takeover_place_of(const struct kv_member *member, bool 
 /* A description that has only a member list. */
 Kedgepb__History *takeover_describe_members(const struct kv_member *members, size_t count, bool restored,
                                             struct arena *arena);
-/* Describes all that a member's files say. The caller adds its IDs and its leader. kv may be NULL. */
-Kedgepb__History *takeover_describe(const struct takeover_state *state, const struct kv *kv, int64_t wall_ms,
-                                    struct arena *arena);
+/* Describes all that a member's files say. The caller adds its history ID and its leader. kv may be NULL. */
+Kedgepb__History *takeover_describe(const struct takeover_state *state, const struct kv *kv, uint64_t member_id,
+                                    uint64_t cluster_id, int64_t wall_ms, struct arena *arena);
 /* The place that the lister's cluster has for the member's host. */
 Kedgepb__Standing__Place takeover_place(const Kedgepb__History *lister, const Kedgepb__History *member);
 
@@ -58,13 +59,13 @@ Kedgepb__Standing__Place takeover_place(const Kedgepb__History *lister, const Ke
 struct takeover_party {
     const Kedgepb__History *description;
     int64_t from_ms, until_ms;
+    bool is_removed; /* for a peer: this member's cluster lists the peer's ID as removed */
 };
 
 struct takeover_facts {
     struct takeover_party own;
     bool running;
-    bool alone;       /* it is the only voter of a restored cluster */
-    bool with_others; /* as in takeover_state */
+    bool alone; /* it is the only voter of a restored cluster */
     bool overtaken;
     bool cannot_join; /* it is running, and may not restart yet in order to join */
     const struct takeover_party *peers;
@@ -77,8 +78,8 @@ enum takeover_outcome {
     TAKEOVER_UNSURE,    /* ask again */
     TAKEOVER_DECLINE,   /* a restore expects this member, which must not join it */
     TAKEOVER_OVERTAKEN, /* this member's restore must never serve again */
-    TAKEOVER_RIVAL,     /* this only voter must not start next to another one */
-    TAKEOVER_DISMISSED, /* a later restore serves, and has no place for this member */
+    TAKEOVER_HELD,      /* this only voter must not serve while a peer has a later write or restore */
+    TAKEOVER_LEFT_OUT,  /* a later restore serves, and has no place for this member */
 };
 
 enum takeover_objection {
@@ -101,6 +102,13 @@ struct takeover_verdict {
 };
 
 struct takeover_verdict takeover_decide(const struct takeover_facts *facts);
+/* Whether the member must stop for good. is_removed: the recovery lists the member's ID as removed. */
+bool takeover_dismisses(const Kedgepb__History *recovery, const Kedgepb__History *member, bool is_removed);
+/* Whether a restore on either side may have left the member with writes that the peer's cluster lacks, and that no
+ * command has dropped. */
+bool takeover_has_own_writes(const struct takeover_party *member, const struct takeover_party *peer);
+/* Whether the peer proves that its cluster has no learner for the member yet. A follower's list may be outdated. */
+bool takeover_has_no_learner(const Kedgepb__History *peer, const Kedgepb__History *member);
 /* The earliest time at which the party's command can have run; 0 = unknown. */
 int64_t takeover_command_ms(const struct takeover_party *party);
 /* The same for its last write. The party may lack a description. */

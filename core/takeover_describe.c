@@ -125,13 +125,15 @@ bool takeover_awaits_majority(const struct takeover_state *state, const struct k
     return state->command_ms != 0 && kv_voter_count(kv) != 1;
 }
 
-Kedgepb__History *takeover_describe(const struct takeover_state *state, const struct kv *kv, int64_t wall_ms,
-                                    struct arena *arena)
+Kedgepb__History *takeover_describe(const struct takeover_state *state, const struct kv *kv, uint64_t member_id,
+                                    uint64_t cluster_id, int64_t wall_ms, struct arena *arena)
 {
     size_t count = 0;
     const struct kv_member *members = kv != NULL ? kv_members(kv, &count) : NULL;
     Kedgepb__History *out = takeover_describe_members(members, count, state->command_ms != 0, arena);
     Kedgepb__Standing *standing = out->standing;
+    out->member_id = member_id;
+    standing->cluster_id = cluster_id;
     standing->address = state->address;
     const int64_t command_ms = state->command_ms - state->set_back_ms;
     const int64_t write_ms = state->write_ms == state->command_ms ? command_ms : state->write_ms;
@@ -140,7 +142,12 @@ Kedgepb__History *takeover_describe(const struct takeover_state *state, const st
     standing->has_command_age = state->command_ms != 0 && command_ms <= wall_ms;
     standing->command_age_ms = standing->has_command_age ? wall_ms - command_ms : 0;
     standing->source = state->source;
+    standing->replaced = state->replaced;
     if (kv != NULL) {
+        const struct kv_member *self = kv_member(kv, member_id);
+        /* A learner cannot tell whether its leader is still pending. */
+        standing->recovered = kv_member_removed(kv, cluster_id) && self != NULL && !self->learner;
+        out->origin = kv_lineage(kv)->origin;
         out->revision = kv_revision(kv);
         standing->restored_revision = state->command_ms != 0 ? kv_lineage(kv)->fork_revision : 0;
         standing->pending = state->command_ms != 0 && state->write_ms == state->command_ms && count > 0 &&

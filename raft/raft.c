@@ -358,6 +358,7 @@ struct raft_status raft_status(const struct raft *r)
                                 .hangs = raft_disk_stalled(r),
                                 .degraded = raft_degraded(r),
                                 .quorum_full = raft_quorum_full(r),
+                                .conf_is_current = r->role == RAFT_LEADER && r->pending_conf_index <= r->applied,
                                 .transferee = r->transferee,
                                 .transfers = r->transfers,
                                 .pending_reads = r->held_reads.count + r->confirming.count + r->asked.count,

@@ -117,6 +117,7 @@ struct network_hooks {
     void (*stopped)(struct machine *m); /* the core is about to be freed */
     void (*installed)(struct machine *m, struct raft_position at);
     void (*overtaken)(struct machine *m);                     /* it has found that its restore must not take effect */
+    void (*dismissed)(struct machine *m);                     /* by a recovery */
     void (*yields)(struct machine *m, struct machine *other); /* it exits because of a dial between the two */
     /* The transport has accepted the message. False drops it. */
     bool (*delivers)(struct machine *from, struct machine *to, const struct raft_message *message);

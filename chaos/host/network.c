@@ -75,7 +75,7 @@ enum link network_link(const struct machine *from, const struct machine *to)
     }
     if ((from->cluster_id == to->cluster_id && peer_identities_conflict(from->identity, to->identity)) ||
         (from->identity.history != to->identity.history && finds_place_taken(from, to))) {
-        return core_stops_other_history(to->core, from->id) ? LINK_REMOVED : LINK_CONFLICT;
+        return core_stops_other_history(to->core, from->id, from->identity.history) ? LINK_REMOVED : LINK_CONFLICT;
     }
     if (from->cluster_id != to->cluster_id) {
         return LINK_OTHER_CLUSTER;
@@ -122,6 +122,17 @@ static void report_conflict(struct machine *m, struct machine *other)
     arena_free(&arena);
 }
 
+static void note_dismissal(struct machine *m, struct machine *other)
+{
+    struct arena arena = {0};
+    if (m->exit == EXIT_NONE && core_is_dismissed_by(m->core, core_history_describe(other->core, &arena), &arena) &&
+        repair_marks_set(&m->repairs, REPAIR_MARK_DISMISSED) == 0) {
+        machine_exit_for(m, EXIT_CONFLICT, "a recovery has dismissed it");
+        CALL_HOOK(m, dismissed, m);
+    }
+    arena_free(&arena);
+}
+
 /* A member dials the peer URLs in its member list, whichever member runs there. */
 static void dial(struct machine *m)
 {
@@ -131,6 +142,7 @@ static void dial(struct machine *m)
         struct machine *peer = network_machine_at(m->network, members[i].peer_urls[0]);
         const enum link link = peer == m ? LINK_UP : network_link(m, peer);
         if (link == LINK_REMOVED) {
+            note_dismissal(m, peer);
             machine_note_removal(m);
             CALL_HOOK(m, yields, m, peer);
         } else if (link == LINK_CONFLICT) {

@@ -302,6 +302,9 @@ void machine_start(struct machine *m)
     if (result == START_REFUSED && m->verdict.decision.reason == START_OVERTAKEN) {
         CALL_HOOK(m, overtaken, m);
     }
+    if (result != START_FAILED && m->verdict.decision.reason == START_DISMISSED) {
+        CALL_HOOK(m, dismissed, m);
+    }
     m->start_ms = machine_now_ms(m) + (result == START_WAITING ? RETRY_MS : m->network->settings.restart_ms);
     if (result == START_READY) {
         machine_run(m, &m->starting.start);

@@ -5,7 +5,7 @@
  *   3. The diagnosis is not healthy while two histories know of each other, or while a member cannot catch up.
  *   4. The advice ends in one healthy cluster, which serves those writes and survives a rolling restart.
  *   5. With --require-majority, at most one history acknowledges writes.
- *   6. A restored member never stops a member that has a leader and a quorum.
+ *   6. A restored member never stops a member that has a leader and a quorum. Only a recovery dismisses one.
  *   7. A member never runs again on a restore that it has found to be overtaken. */
 #include "chaos/matrix/matrix_impl.h"
 #include "core/fence.h"
@@ -298,8 +298,10 @@ void check_yield(struct machine *machine, struct machine *other)
     }
     check_not_stopped(m, member_of(other));
     /* A restore that has won its election, but has never served, may still give way to another. */
-    if (t->incarnations[restore].took_over && restore != m->incarnation && !core_awaits_majority(machine->core) &&
-        core_has_leader(machine->core) && voter_count(m) > 1 && connected > voter_count(m) / 2) {
+    const bool dismisses = t->incarnations[restore].recovers != INCARNATION_NONE && m->dismissed == m->incarnation;
+    if (t->incarnations[restore].took_over && !dismisses && restore != m->incarnation &&
+        !core_awaits_majority(machine->core) && core_has_leader(machine->core) && voter_count(m) > 1 &&
+        connected > voter_count(m) / 2) {
         trial_fail(t, "check 6: m%u has a leader and a quorum, but stops for the restore on m%u", machine->slot,
                    other->slot);
     }

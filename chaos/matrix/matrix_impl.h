@@ -109,6 +109,7 @@ struct cell_options cell_options(const struct cell *cell, struct random *random)
     X(SECOND_BOOTSTRAP, NULL, "bootstrapped again")                                                                    \
     X(CORRUPT_RESTART, NULL, "restarted after a scrub")                                                                \
     X(OVERTAKEN, NULL, "found a restore overtaken")                                                                    \
+    X(DISMISSED, NULL, "were dismissed by a recovery")                                                                 \
     X(CRASH, NULL, "crashed")                                                                                          \
     X(FULL_DISK, NULL, "had a full disk")                                                                              \
     X(PARTITION, NULL, "were partitioned")                                                                             \
@@ -176,6 +177,7 @@ struct member {
     struct trial *trial;
     unsigned incarnation;
     unsigned overtaken; /* the incarnation whose restore it has found to be overtaken */
+    unsigned dismissed; /* the one in which a recovery has dismissed it */
     bool founded_alone;
     bool needed_wrong_copy;   /* it lagged, and its leader's snapshot had the wrong value */
     bool forgot;              /* its WAL lacks entries that it acknowledged under its present ID */

@@ -126,7 +126,7 @@ void member_empty(struct member *m)
         }
     }
     m->trial->incarnations[m->incarnation].lost_disk = true;
-    m->incarnation = m->overtaken = INCARNATION_NONE;
+    m->incarnation = m->overtaken = m->dismissed = INCARNATION_NONE;
     m->forgot = m->founded_alone = false;
     m->trial->ledger.is_due = true;
 }

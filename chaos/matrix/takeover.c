@@ -127,7 +127,8 @@ static int64_t highest_revision(const struct site *site, int64_t highest)
     return highest;
 }
 
-static void take_over(struct site *site, const struct source *source, bool requires_majority)
+/* recovers: the incarnation that a recovery continues with, or INCARNATION_NONE for a restore. */
+static void take_over(struct site *site, const struct source *source, bool requires_majority, unsigned recovers)
 {
     struct member *m = site->member;
     struct trial *t = m->trial;
@@ -139,6 +140,9 @@ static void take_over(struct site *site, const struct source *source, bool requi
                                                .term = takeover_term(found, site->command_ms),
                                                .history = requires_majority ? random_next(&t->random) | 1 : 0,
                                                .replaced = takeover_replaced(found),
+                                               .dismisses = recovers != INCARNATION_NONE,
+                                               .founders = takeover_founders(&site->settings, &site->arena),
+                                               .founder_count = site->settings.initial_count,
                                                .completes_members = found->members_from_flags && requires_majority};
     const struct snapshot_restore_config config = {
         .takeover = &takeover,
@@ -150,8 +154,8 @@ static void take_over(struct site *site, const struct source *source, bool requi
     trial_note(t, "the new cluster has %zu members", members);
     /* Majorities intersect only among the same voters. The data of a second bootstrap lists a single one. */
     const bool lists_few = members < trial_quorum(t) && !(found->members_from_flags && source == &t->origin->backup);
-    t->incarnations[incarnation] =
-        (struct incarnation){.took_over = true, .needs_majority = requires_majority && !lists_few};
+    t->incarnations[incarnation] = (struct incarnation){
+        .took_over = true, .recovers = recovers, .needs_majority = requires_majority && !lists_few};
     t->takeovers++;
     t->last_takeover = incarnation;
     m->machine.flags.forces = false;
@@ -185,7 +189,7 @@ bool command_take_over(struct member *m, const struct source *source, bool requi
     const bool proceeds = obstacle == OBSTACLE_NONE && !(requires_majority && omits_majority(&site));
     if (proceeds) {
         trial_count(m->trial, COUNT_TAKEOVER);
-        take_over(&site, source, requires_majority);
+        take_over(&site, source, requires_majority, INCARNATION_NONE);
     }
     site_close(&site);
     return proceeds;
@@ -211,9 +215,7 @@ struct recover_result command_recover(struct member *m)
         result.outcome = RECOVER_UNUSABLE;
     } else {
         trial_count(m->trial, COUNT_RECOVER);
-        const unsigned recovers = m->incarnation;
-        take_over(&site, &files, false);
-        m->trial->incarnations[m->incarnation].recovers = recovers;
+        take_over(&site, &files, false, m->incarnation);
     }
     buffer_free(&files.snapshot);
     site_close(&site);

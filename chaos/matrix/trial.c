@@ -21,7 +21,7 @@ static void note_new_wal(struct member *m, enum start_action action)
 {
     const unsigned initial = m->machine.flags.initial;
     m->forgot = false;
-    m->overtaken = INCARNATION_NONE;
+    m->overtaken = m->dismissed = INCARNATION_NONE;
     m->founded_alone = action == START_FOUND && (initial & (initial - 1)) == 0;
     m->incarnation = action == START_JOIN       ? INCARNATION_NONE
                      : m->trial->origin == NULL ? INCARNATION_ORIGIN
@@ -59,6 +59,17 @@ static void started(struct machine *machine)
     if (m->overtaken != INCARNATION_NONE && m->overtaken == m->incarnation) {
         trial_fail(m->trial, "check 7: m%u runs again on a restore that was overtaken", machine->slot);
     }
+    if (m->dismissed != INCARNATION_NONE && m->dismissed == m->incarnation) {
+        trial_fail(m->trial, "check 10: m%u runs again on its old data, although a recovery has dismissed it",
+                   machine->slot);
+    }
+}
+
+static void dismissed(struct machine *machine)
+{
+    struct member *m = member_of(machine);
+    trial_count(m->trial, COUNT_DISMISSED);
+    m->dismissed = m->incarnation;
 }
 
 static void overtaken(struct machine *machine)
@@ -98,6 +109,7 @@ static const struct network_hooks hooks = {.installed = installed,
                                            .started = started,
                                            .turned = turned,
                                            .overtaken = overtaken,
+                                           .dismissed = dismissed,
                                            .yields = check_yield,
                                            .stopping = stopping,
                                            .delivers = check_message};

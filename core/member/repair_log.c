@@ -23,9 +23,10 @@ static const char *const kind_names[REPAIR_KINDS] = {"wal", "database", "hash", 
 static const char *const state_names[REPAIR_STATES] = {"needed", "begun", "finished", "declined"};
 /* In the order of the bits of enum repair_mark. */
 static const char *const mark_names[] = {
-    "repair-database",   "repair-hash",    "repair-lost",        "repair-removed",  "repair-asked",  "repair-joining",
-    "repair-promote",    "repair-rebuilt", "repair-replayed",    "repair-conflict", "repair-forced", "repair-diverged",
-    "restore-overtaken", "restore-warned", "restore-reconsider", "repair-keep"};
+    "repair-database", "repair-hash",     "repair-lost",       "repair-removed",  "repair-asked",
+    "repair-joining",  "repair-promote",  "repair-rebuilt",    "repair-replayed", "repair-conflict",
+    "repair-forced",   "repair-diverged", "restore-overtaken", "restore-warned",  "restore-reconsider",
+    "repair-keep",     "repair-dismissed"};
 #define MARKS (sizeof mark_names / sizeof mark_names[0])
 
 const char *repair_kind_name(enum repair_kind kind)

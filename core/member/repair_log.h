@@ -101,12 +101,12 @@ enum repair_mark {
     REPAIR_MARK_FORCED = 1024,    /* --force-new-cluster has taken effect; a start without it clears the mark */
     REPAIR_MARK_DIVERGED = 2048,  /* the member has writes that its peers lack, so only an operator can choose */
     REPAIR_MARK_OVERTAKEN = 4096, /* the cluster has moved on since this member's restore (core/takeover.h) */
-    /* This restored member has met another quorum that had no learner for it. One that appears later is therefore the
-     * operator's answer to that conflict, and not left over from before the restore. */
+    /* This member has met the leader of another history, which had no learner for it. One that appears later is
+     * therefore the operator's answer to that conflict. The mark lasts until the member next runs. */
     REPAIR_MARK_WARNED = 8192,
     REPAIR_MARK_RECONSIDER = 16384, /* the last run has restarted in order to join a restore */
-    /* A learner for this member may predate the conflict, so it is no decision to drop this member's writes. */
-    REPAIR_MARK_KEEP = 32768,
+    REPAIR_MARK_KEEP = 32768,       /* this member has bootstrapped a second cluster, which has writes */
+    REPAIR_MARK_DISMISSED = 65536,  /* a recovery has replaced this member's cluster, so it never runs on this data */
 };
 
 const char *repair_mark_name(enum repair_mark mark); /* the name of its file */

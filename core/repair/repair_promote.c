@@ -7,6 +7,7 @@
 
 #define TIMELY_READS 10
 #define TIMELY_READS_AFTER_RESTORE 2
+#define SECOND_VOTER_MS 30000
 
 static void read_done(struct core_request *request, int error, ProtobufCMessage *response)
 {
@@ -38,6 +39,32 @@ static bool is_waiting(const struct core *core)
     return core_promotes_self(core) && !promote->busy && !core->stopping && core->publish.done;
 }
 
+static bool has_third_member(const struct core *core)
+{
+    size_t count;
+    const struct kv_member *members = kv_members(core->kv, &count);
+    for (const struct kv_member *m = members; m < members + count; m++) {
+        if (m->id != core->config.member_id && m->learner && m->client_url_count > 0 &&
+            members_active_since(core, m->id) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* After a restore, all writes are on one disk until there is a second voter. But a quorum of two needs both, and a host
+ * that has just failed may fail again. */
+static unsigned needed_reads(const struct core *core)
+{
+    if (core->config.takeover.command_ms == 0) {
+        return TIMELY_READS;
+    }
+    if (kv_voter_count(core->kv) == 1 && !has_third_member(core)) {
+        return TIMELY_READS_AFTER_RESTORE + (unsigned)(SECOND_VOTER_MS / core->config.election_ms);
+    }
+    return TIMELY_READS_AFTER_RESTORE;
+}
+
 void repair_promote_slice(struct core *core)
 {
     struct repair_promote *promote = &core->repair.promote;
@@ -61,8 +88,7 @@ void repair_promote_slice(struct core *core)
         promote->timely_reads = 0;
         return;
     }
-    /* After a restore, all writes are on one disk until there is a second voter. */
-    if (promote->timely_reads < (core->config.takeover.command_ms != 0 ? TIMELY_READS_AFTER_RESTORE : TIMELY_READS)) {
+    if (promote->timely_reads < needed_reads(core)) {
         promote->request = (struct core_request){.done = read_done, .owner = core};
         promote->busy = core_barrier(core, &promote->request) == 0;
         promote->timely_reads = promote->busy ? promote->timely_reads : 0;

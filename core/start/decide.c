@@ -85,6 +85,14 @@ static unsigned waiting_advice(const struct start_facts *f)
 
 /* --- joining ------------------------------------------------------------------------------------------------------ */
 
+/* A learner that was added before this member's writes is no decision to drop them. */
+static bool keeps_writes(const struct start_facts *f)
+{
+    const bool has_writes = f->own_writes || ((f->files.marks & REPAIR_MARK_KEEP) != 0 && f->survey.foreign);
+    return has_writes && f->files.has_wal && (f->files.marks & REPAIR_MARK_WARNED) == 0 &&
+           !CANARY(ANY_LEARNER_DROPS_WRITES);
+}
+
 /* Joins as the learner that an operator or an earlier request added for this member. This needs a quorum, because a
  * partitioned minority may not know that the learner has since started and been promoted. */
 static struct start_decision join_as_learner(const struct start_facts *f)
@@ -92,7 +100,7 @@ static struct start_decision join_as_learner(const struct start_facts *f)
     if (!f->survey.quorum) {
         return wait_for(START_UNCONFIRMED_LEARNER, waiting_advice(f));
     }
-    if ((f->files.marks & REPAIR_MARK_KEEP) != 0 && f->files.has_wal && f->survey.foreign) {
+    if (keeps_writes(f)) {
         return refuse(START_FOREIGN_CLUSTER, ADVICE_MOVE_DATA | last_resort(f));
     }
     return act(f->checked ? START_JOIN : START_CHECK_CLUSTER);
@@ -212,7 +220,24 @@ static unsigned choice_advice(const struct start_facts *f)
 /* A learner for this member may be left over from before its restore. That is no decision against the restore. */
 static bool may_become_learner(const struct start_facts *f)
 {
-    return f->pending ? is_overtaken(f) : !f->files.alone || (f->files.marks & REPAIR_MARK_WARNED) != 0;
+    return f->pending ? is_overtaken(f) : !keeps_writes(f);
+}
+
+/* A member whose data is intact runs, unless the rules of a restore forbid that. */
+static struct start_decision resume_unless_stopped(const struct start_facts *f)
+{
+    const enum takeover_outcome outcome = f->takeover.outcome;
+    if (is_overtaken(f)) {
+        return refuse(START_OVERTAKEN, choice_advice(f));
+    }
+    if ((f->files.marks & REPAIR_MARK_DISMISSED) != 0) {
+        const bool may_join_later = repairs(f) && !(f->survey.quorum && f->survey.self == NULL);
+        return (may_join_later ? wait_for : refuse)(START_DISMISSED, choice_advice(f));
+    }
+    if (outcome == TAKEOVER_HELD || outcome == TAKEOVER_LEFT_OUT) {
+        return refuse(START_OTHER_RESTORE, choice_advice(f));
+    }
+    return act(START_RESUME);
 }
 
 /* The data is intact, so it is set aside only if a learner was added for this member, or if it is an old copy: another
@@ -225,10 +250,7 @@ static struct start_decision decide_outcast(const struct start_facts *f)
     if (survey->quorum && (survey->awaited ? may_become_learner(f) : has_successor)) {
         return get_new_id(f);
     }
-    if (is_overtaken(f) || f->takeover.outcome == TAKEOVER_RIVAL || f->takeover.outcome == TAKEOVER_DISMISSED) {
-        return refuse(is_overtaken(f) ? START_OVERTAKEN : START_OTHER_RESTORE, choice_advice(f));
-    }
-    return act(START_RESUME);
+    return resume_unless_stopped(f);
 }
 
 /* --- an empty data directory -------------------------------------------------------------------------------------- */
@@ -398,7 +420,10 @@ struct start_decision start_decide(const struct start_facts *f)
     if (start_joins_restore(f)) {
         return join_restore(f);
     }
-    if (f->takeover.outcome == TAKEOVER_UNSURE && !f->out_of_patience) {
+    if (f->takeover.outcome == TAKEOVER_UNSURE && !forces(f) && f->takeover.objection == OBJECTION_UNKNOWN_AGE) {
+        return wait_for(START_OTHER_RESTORE, choice_advice(f));
+    }
+    if (f->takeover.outcome == TAKEOVER_UNSURE && !forces(f) && !f->out_of_patience) {
         return wait_for(START_OTHER_RESTORE, 0);
     }
     if (f->survey.expected && files->damage >= START_WAL_END && files->damage != START_OUTCAST && !forces(f)) {
@@ -408,7 +433,7 @@ struct start_decision start_decide(const struct start_facts *f)
         return act(f->surveys == 0 ? START_SURVEY : START_DISCARD_BOOTSTRAP);
     }
     if (files->damage == START_INTACT) {
-        return forces(f) ? force(f) : is_overtaken(f) ? refuse(START_OVERTAKEN, choice_advice(f)) : act(START_RESUME);
+        return forces(f) ? force(f) : resume_unless_stopped(f);
     }
     return files->damage == START_EMPTY ? decide_empty(f) : decide_damaged(f);
 }
@@ -448,6 +473,8 @@ const char *start_reason_text(enum start_reason reason)
         [START_FOUNDED_BEFORE] = "the cluster was bootstrapped before, and no member that knows it responds",
         [START_OVERTAKEN] = "this member was restored, but the other members have moved on with other data",
         [START_OTHER_RESTORE] = "another member was restored, and this member cannot join it automatically",
+        [START_DISMISSED] =
+            "this member may no longer serve its old data, and joins only a recovered cluster that expects it",
     };
     return texts[reason];
 }

@@ -66,9 +66,8 @@ struct start_files {
     bool empty;            /* it has nothing to lose */
     bool alone;            /* it is the only voter of a restored cluster */
     struct takeover_state takeover;
-    uint64_t replaced; /* as in struct takeover_file */
-    bool apart;        /* restored or forced data, which the other members in the flags may not share */
-    bool may_repair;   /* the rate limit allows another repair */
+    bool apart;      /* restored or forced data, which the other members in the flags may not share */
+    bool may_repair; /* the rate limit allows another repair */
 };
 
 /* The outcome of asking the peers for a snapshot or a replacement. */
@@ -83,6 +82,7 @@ struct start_facts {
     struct survey survey;
     struct takeover_verdict takeover;
     bool pending;       /* the command ran on this host, and nothing has followed it */
+    bool own_writes;    /* a cluster that has a learner for this member may lack its writes: takeover_has_own_writes */
     bool place_is_free; /* with TAKEOVER_JOIN: no earlier data directory can have used the expected member's ID */
     enum start_help help;
     bool checked;       /* start_host.check_cluster has accepted the cluster */
@@ -147,6 +147,7 @@ enum start_reason {
     START_FOUNDED_BEFORE,
     START_OVERTAKEN,
     START_OTHER_RESTORE,
+    START_DISMISSED,
     /* start_decide never returns these; an action sets them. */
     START_REMOVED_CANNOT_FORCE,
     START_BAD_FLAGS,
@@ -189,7 +190,7 @@ bool start_forces(const struct start_settings *settings, unsigned marks);
 
 static inline bool start_is_about_restore(enum start_reason reason)
 {
-    return reason == START_OVERTAKEN || reason == START_OTHER_RESTORE;
+    return reason == START_OVERTAKEN || reason == START_OTHER_RESTORE || reason == START_DISMISSED;
 }
 
 /* One sentence without a full stop. NULL if the text must come from the peers or the host. */

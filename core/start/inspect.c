@@ -1,4 +1,5 @@
 /* Turns a data directory into facts, and changes no data. An intact WAL and database are read once, and stay open. */
+#include "base/canary.h"
 #include "base/error.h"
 #include "core/member/history_file.h"
 #include "core/start/start_impl.h"
@@ -245,6 +246,8 @@ static void apply_marks(struct start *start)
     const bool removed = start->kv != NULL && kv_member_removed(start->kv, files->self.node_id);
     /* The cluster that it was joining may be gone. Another one then neither contacts it nor knows its ID as removed. */
     const bool still_joining = files->has_wal && start->contents.last_index == 0 && !start->joined;
+    const unsigned of_peers = REPAIR_MARK_REMOVED | REPAIR_MARK_CONFLICT | REPAIR_MARK_OVERTAKEN |
+                              REPAIR_MARK_RECONSIDER | REPAIR_MARK_DISMISSED;
     const bool may_rejoin = start->settings.self_heal != SELF_HEAL_OFF && !start_forces(&start->settings, files->marks);
     if ((marks & (REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED)) != 0 ||
         (empty && (marks & (REPAIR_MARK_JOINING | REPAIR_MARK_ASKED)) != 0)) {
@@ -252,9 +255,7 @@ static void apply_marks(struct start *start)
     } else if (empty) {
         found(start, START_EMPTY, mem_strdup("the data directory is empty"));
     } else if (files->damage == START_INTACT && may_rejoin &&
-               (removed || still_joining || files->apart ||
-                (marks &
-                 (REPAIR_MARK_REMOVED | REPAIR_MARK_CONFLICT | REPAIR_MARK_OVERTAKEN | REPAIR_MARK_RECONSIDER)) != 0)) {
+               (removed || still_joining || files->apart || (marks & of_peers) != 0)) {
         found(start, START_OUTCAST, mem_strdup(REPAIR_CAUSE_PLANNED));
     }
 }
@@ -311,6 +312,7 @@ int start_inspect(struct start *start)
     if (error != 0) {
         return failed(start, START_OF_DIRECTORY, error, NULL);
     }
+    files->marks &= CANARY(DISMISSAL_FORGOTTEN) ? ~(unsigned)REPAIR_MARK_DISMISSED : ~0U;
     error = open_wal(start);
     if (start->wal != NULL) {
         resume_wal_repair(start);

@@ -28,7 +28,8 @@ static void explain(struct start *start)
         start_because(start, facts->survey.failure);
     } else if (reason == START_FOUNDED_BEFORE && facts->survey.failure != NULL) {
         start_because(start, arena_printf(&start->arena, "%s (%s)", text, facts->survey.failure));
-    } else if ((reason == START_OTHER_RESTORE && facts->takeover.outcome > TAKEOVER_JOIN) ||
+    } else if (((reason == START_OTHER_RESTORE || reason == START_DISMISSED) &&
+                facts->takeover.outcome > TAKEOVER_JOIN) ||
                (reason == START_OVERTAKEN && facts->takeover.outcome == TAKEOVER_OVERTAKEN)) {
         start_because(start, takeover_explain(&facts->takeover, &start->arena));
     } else if (text != NULL) {
@@ -235,11 +236,13 @@ static int open_for_writing(struct start *start)
 static enum start_result resume(struct start *start)
 {
     const struct start_settings *settings = &start->settings;
-    unsigned done = REPAIR_MARK_JOINING | REPAIR_MARK_ASKED | REPAIR_MARK_CONFLICT | REPAIR_MARK_RECONSIDER;
+    unsigned done =
+        REPAIR_MARK_JOINING | REPAIR_MARK_ASKED | REPAIR_MARK_CONFLICT | REPAIR_MARK_RECONSIDER | REPAIR_MARK_WARNED;
     done |= settings->force_new_cluster ? 0 : REPAIR_MARK_FORCED;
     CHECK(start->wal != NULL && start->facts.files.agreement == WAL_MATCH_OK);
     CHECK(start->facts.files.mixup == START_NO_MIXUP &&
           (start->facts.files.damage == START_INTACT || start->facts.files.damage == START_OUTCAST));
+    CHECK((start->facts.files.marks & REPAIR_MARK_DISMISSED) == 0, "a dismissed member must not run");
     int error = open_for_writing(start);
     if (error == 0 && start->facts.reverifying && (start->facts.files.marks & REPAIR_MARK_DATABASE) != 0) {
         start_record_declined(start, REPAIR_DATABASE,

@@ -145,9 +145,8 @@ int start_inspect_takeover(struct start *start)
                                               .command_ms = record.command_ms,
                                               .set_back_ms = set_back_since(start, record.boot),
                                               .source = record.source,
-                                              .with_others = record.members > 1,
+                                              .replaced = record.replaced,
                                               .reconsidered = (files->marks & REPAIR_MARK_RECONSIDER) != 0};
-    files->replaced = record.replaced;
     files->empty = has_nothing_to_lose(start);
     if (intact && record.command_ms != 0 && !start->joined) {
         files->alone = is_only_voter(start);
@@ -193,13 +192,12 @@ static struct takeover_party describe_self(struct start *start)
 {
     const struct start_files *files = &start->facts.files;
     const int64_t now_ms = start->host->wall_ms(start);
-    Kedgepb__History *own = takeover_describe(&files->takeover, start->kv, now_ms, &start->arena);
+    Kedgepb__History *own = takeover_describe(&files->takeover, start->kv, files->self.node_id, files->self.cluster_id,
+                                              now_ms, &start->arena);
     own->id = files->empty && !files->has_wal ? 0 : files->history;
-    own->member_id = files->self.node_id;
     own->name = takeover_name(start->settings.self.name, own->member_id, &start->arena);
-    own->standing->cluster_id = files->self.cluster_id;
     own->standing->empty = files->empty && !own->standing->pending;
-    return (struct takeover_party){own, now_ms, now_ms};
+    return (struct takeover_party){own, now_ms, now_ms, false};
 }
 
 /* etcd and 0.2.0 send no standing. etcd does not even name its leader, so a majority that responds counts as one. */
@@ -224,17 +222,19 @@ static struct takeover_party party_of(struct start *start, const struct survey_r
 static unsigned marks_for(const struct start *start, const struct takeover_party *own,
                           const struct takeover_party *peer, const struct survey_reply *reply)
 {
-    if (!start->facts.files.alone) {
-        return 0;
-    }
+    const struct start_files *files = &start->facts.files;
     /* The only voter has every entry of its history, unless it is an old copy. */
     if (own->description->id != 0 && own->description->id == peer->description->id) {
-        return reply->status.applied > start->contents.last_index ? REPAIR_MARK_LOST : 0;
+        return files->alone && reply->status.applied > start->contents.last_index ? REPAIR_MARK_LOST : 0;
     }
-    return peer->description->standing->has_quorum &&
-                   takeover_place(peer->description, own->description) != KEDGEPB__STANDING__PLACE__ADDED
-               ? REPAIR_MARK_WARNED
-               : 0;
+    if (!files->has_wal) {
+        return 0;
+    }
+    const bool is_removed = reply->status.removed && reply->cluster_id == files->self.cluster_id;
+    const bool is_dismissed = takeover_dismisses(peer->description, own->description, is_removed);
+    const bool has_writes = (files->marks & REPAIR_MARK_KEEP) != 0 || takeover_has_own_writes(own, peer);
+    const bool is_warned = has_writes && takeover_has_no_learner(peer->description, own->description);
+    return (is_dismissed ? REPAIR_MARK_DISMISSED : 0) | (is_warned ? REPAIR_MARK_WARNED : 0);
 }
 
 static bool is_same_restore(uint64_t history, const struct takeover_party *restore)
@@ -257,15 +257,20 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
     const struct survey_reply **sources = arena_alloc(&start->arena, (count + 1) * sizeof(const struct survey_reply *));
     struct takeover_facts known = {.own = describe_self(start),
                                    .alone = facts->files.alone,
-                                   .with_others = facts->files.takeover.with_others,
                                    .overtaken = (facts->files.marks & REPAIR_MARK_OVERTAKEN) != 0,
                                    .peers = peers};
     start->survey_marks = 0;
+    facts->own_writes = false;
     for (const struct survey_reply *reply = replies; reply < replies + count; reply++) {
         if (reply->failure == NULL && reply->member_count > 0) {
             sources[known.peer_count] = reply;
-            peers[known.peer_count] = party_of(start, reply);
-            start->survey_marks |= marks_for(start, &known.own, &peers[known.peer_count++], reply);
+            struct takeover_party *peer = &peers[known.peer_count++];
+            *peer = party_of(start, reply);
+            peer->is_removed = start->kv != NULL && kv_member_removed(start->kv, reply->status.member_id);
+            start->survey_marks |= marks_for(start, &known.own, peer, reply);
+            facts->own_writes |=
+                takeover_place(peer->description, known.own.description) == KEDGEPB__STANDING__PLACE__ADDED &&
+                takeover_has_own_writes(&known.own, peer);
         }
     }
     facts->takeover = takeover_decide(&known);
@@ -283,7 +288,7 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
                                 peers[i].description->standing->pending;
     }
     /* Only an old copy can still be pending if this host has belonged to its history. */
-    facts->place_is_free &= !is_same_restore(facts->files.replaced, facts->takeover.restore);
+    facts->place_is_free &= !is_same_restore(facts->files.takeover.replaced, facts->takeover.restore);
     return sources[facts->takeover.restore - peers];
 }
 
@@ -305,7 +310,7 @@ int start_enter_takeover(struct start *start)
     const struct wal_config *wal = &start->settings.wal;
     const struct takeover_party *restore = start_joins_restore(&start->facts) ? start->facts.takeover.restore : NULL;
     const struct start_files *files = &start->facts.files;
-    const uint64_t replaced = files->empty || start->facts.pending ? files->replaced : files->history;
+    const uint64_t replaced = files->empty || start->facts.pending ? files->takeover.replaced : files->history;
     struct takeover_file record = {0};
     if (restore != NULL) {
         record = (struct takeover_file){start->facts.joiner_id,

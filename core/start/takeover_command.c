@@ -2,6 +2,7 @@
 #include "core/start/takeover_command.h"
 
 #include "kv/cluster/learners.h"
+#include "raft/ids.h"
 
 #define FIRST_YEAR_MS INT64_C(1767225600000) /* 2026 */
 #define TERM_MS 100                          /* no cluster keeps holding elections this often */
@@ -239,6 +240,17 @@ uint64_t takeover_replaced(const struct takeover_site *site)
     return is_unused ? site->earlier.replaced : site->history;
 }
 
+uint64_t *takeover_founders(const struct start_settings *settings, struct arena *arena)
+{
+    uint64_t *ids = arena_alloc(arena, (settings->initial_count + 1) * sizeof *ids);
+    for (size_t i = 0; i < settings->initial_count; i++) {
+        struct kv_member founder;
+        take_urls(&founder, &settings->initial[i].peer_urls, arena);
+        ids[i] = ids_member((const char *const *)founder.peer_urls, founder.peer_url_count, settings->token);
+    }
+    return ids;
+}
+
 /* Lost members may have reached any term, and an earlier takeover may have left no trace here. A number that grows with
  * the time passes both. */
 uint64_t takeover_term(const struct takeover_site *site, int64_t wall_ms)
@@ -290,7 +302,7 @@ struct recovery_choice recovery_choose(const struct takeover_site *site, const s
     struct survivors s = {.best = site->last};
     for (const struct kv_member *member = site->members; member < site->members + site->member_count; member++) {
         if (takeover_site_is_self(site, member)) {
-            s.available += !member->learner && site->last.index != 0;
+            s.available += !member->learner && site->last.index != 0 && (site->marks & REPAIR_MARK_DISMISSED) == 0;
         } else {
             note_survivor(site, member, &s);
         }

@@ -8,7 +8,7 @@
 
 /* What the command finds on a host. 0 = unknown. */
 struct takeover_site {
-    const struct start_settings *settings; /* only `self` and `initial` are used */
+    const struct start_settings *settings; /* only `self`, `initial` and `token` are used */
 
     /* From the member's own data. */
     const struct kv_member *old_members;
@@ -62,6 +62,8 @@ const char *takeover_other_majority(const struct takeover_site *site, const stru
                                     const char *later_urls, struct arena *arena);
 /* The history that this host must not join again. A restore that nothing has followed passes its own on. */
 uint64_t takeover_replaced(const struct takeover_site *site);
+/* The IDs that the members of --initial-cluster take when they bootstrap, in that order. */
+uint64_t *takeover_founders(const struct start_settings *settings, struct arena *arena);
 /* A Raft term above any that a client can have seen. */
 uint64_t takeover_term(const struct takeover_site *site, int64_t wall_ms);
 

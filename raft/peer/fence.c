@@ -51,12 +51,13 @@ struct bytes peer_description(struct bytes text, uint8_t out[PEER_DESCRIPTION_BY
     return bytes_of(out, len);
 }
 
-static void report(const struct peer_transport *t, struct bytes text)
+static void report(const struct peer_transport *t, void (*event)(void *owner, struct bytes description),
+                   struct bytes text)
 {
     uint8_t space[PEER_DESCRIPTION_BYTES];
     const struct bytes description = peer_description(text, space);
-    if (t->config.events->conflict != NULL && description.len > 0) {
-        t->config.events->conflict(t->config.owner, description);
+    if (event != NULL && description.len > 0) {
+        event(t->config.owner, description);
     }
 }
 
@@ -108,7 +109,7 @@ static void refuse(struct peer_transport *t, struct http1_request *request)
                   log_str("advice", "run `kedgectl status`; to start one cluster from a backup, restore every member "
                                     "with the command that the first restore printed"));
     }
-    report(t, http1_header(request, DESCRIPTION_LOWER));
+    report(t, t->config.events->conflict, http1_header(request, DESCRIPTION_LOWER));
     peer_describe(t, request);
     http1_error(request, 412,
                 other_data ? "cluster ID mismatch: the members were restored from different data"
@@ -124,9 +125,10 @@ bool fence_refuse(struct peer_transport *t, struct http1_request *request)
         return false;
     }
     http1_set(request, "X-Etcd-Cluster-Id", t->cluster_hex);
-    /* A removal ends a conflict: it is how `member replace` and --force-new-cluster stop the other side. */
+    /* A removal ends a conflict: it is how `member replace`, `recover` and --force-new-cluster stop the other side. */
     if (t->config.events->stops_other_history != NULL &&
-        t->config.events->stops_other_history(t->config.owner, id_header(request, "x-server-from"))) {
+        t->config.events->stops_other_history(t->config.owner, id_header(request, "x-server-from"),
+                                              identity_of(request).history)) {
         peer_describe(t, request);
         http1_error(request, 410, "removed member");
     } else {
@@ -158,7 +160,7 @@ bool fence_refused(const struct peer_transport *t, struct http1_client *client)
     if (client->status != 412 || description.len == 0) {
         return false;
     }
-    report(t, description);
+    report(t, t->config.events->conflict, description);
     return true;
 }
 
@@ -167,6 +169,10 @@ bool fence_removed(const struct peer_transport *t, struct http1_client *client)
 {
     uint64_t history;
     const bool has_history = peer_hexadecimal(http1_client_header(client, "x-kedge-history"), &history);
-    return client->status == 410 && (!has_history || t->identity.history == 0 || history == t->identity.history ||
-                                     http1_client_header(client, DESCRIPTION_LOWER).len > 0);
+    const struct bytes description = http1_client_header(client, DESCRIPTION_LOWER);
+    if (client->status != 410) {
+        return false;
+    }
+    report(t, t->config.events->removed_by, description);
+    return !has_history || t->identity.history == 0 || history == t->identity.history || description.len > 0;
 }

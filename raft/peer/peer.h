@@ -59,7 +59,9 @@ struct peer_events {
     /* A peer's identity conflicts with this member's; `description` is the peer's. Repeats while the conflict lasts. */
     void (*conflict)(void *owner, struct bytes description);
     /* Returns true if this member of another history is to be told that it was removed. */
-    bool (*stops_other_history)(void *owner, uint64_t id);
+    bool (*stops_other_history)(void *owner, uint64_t id, uint64_t history);
+    /* Optional. `removed` is about to be called, and `description` is that of the peer that has said so. */
+    void (*removed_by)(void *owner, struct bytes description);
     /* Returns true if a restore holds this place. Any other member that responds at its URL is then in conflict. */
     bool (*expects)(void *owner, uint64_t id);
 

@@ -55,6 +55,7 @@ static struct peer *requesting_member(struct peer_transport *t, struct http1_req
         return NULL;
     }
     if (t->config.events->was_removed(t->config.owner, id)) {
+        peer_describe(t, request);
         http1_error(request, 410, "removed member");
         return NULL;
     }

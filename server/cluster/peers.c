@@ -324,10 +324,26 @@ static void conflict(void *owner, struct bytes description)
     arena_free(&arena);
 }
 
-static bool stops_other_history(void *owner, uint64_t id)
+/* If the mark cannot be set, the member exits like any other that was removed. */
+static void removed_by(void *owner, struct bytes description)
+{
+    const struct member *member = ((const struct peers *)owner)->member;
+    struct arena arena = {0};
+    const Kedgepb__History *other =
+        (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, description, &arena, NULL);
+    if (other != NULL && core_is_dismissed_by(member->core, other, &arena) &&
+        repair_marks_set(member->repairs, REPAIR_MARK_DISMISSED) == 0 && repair_restart_allowed(REPAIR_REPLACE)) {
+        log_warn("the cluster was recovered without this member; restarting to decide whether it joins",
+                 log_hex("remote-peer-id", other->member_id));
+        repair_restart_exec();
+    }
+    arena_free(&arena);
+}
+
+static bool stops_other_history(void *owner, uint64_t id, uint64_t history)
 {
     const struct peers *peers = owner;
-    return core_stops_other_history(peers->member->core, id);
+    return core_stops_other_history(peers->member->core, id, history);
 }
 
 static bool expects(void *owner, uint64_t id)
@@ -382,6 +398,7 @@ static const struct peer_events events = {
     .describe = describe,
     .conflict = conflict,
     .stops_other_history = stops_other_history,
+    .removed_by = removed_by,
     .expects = expects,
     .snapshot_begin = snapshot_receive_begin,
     .snapshot_data = snapshot_receive_data,

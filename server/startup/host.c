@@ -386,9 +386,10 @@ static enum start_result run_until_settled(struct member *member, struct start *
         if (logged == NULL || strcmp(logged, start->why) != 0 || now_ms - logged_ms >= REMIND_MS) {
             const bool repairs = start->decision.reason != START_FOUNDED_BEFORE && !start->facts.survey.expected &&
                                  !start_is_about_restore(start->decision.reason);
-            log_warn(repairs ? "the repair of the member is waiting" : "the member waits for its cluster",
-                     log_str("cause", start->cause), log_str("reason", start->why),
-                     log_str("advice", verdict_advice(member, start)));
+            log_warn(
+                repairs ? "the repair of the member is waiting" : "the member waits for its cluster",
+                log_str("cause", start->decision.reason == START_DISMISSED ? verdict_problem(start) : start->cause),
+                log_str("reason", start->why), log_str("advice", verdict_advice(member, start)));
             free(logged);
             logged = mem_strdup(start->why);
             logged_ms = now_ms;

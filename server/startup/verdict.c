@@ -51,6 +51,19 @@ static const char *problem_of_damage(enum start_damage damage)
     }
 }
 
+static const char *problem_of_restore(const struct start *start)
+{
+    if (start->decision.reason == START_OVERTAKEN) {
+        return "the restore will not take effect";
+    }
+    if (start->decision.reason == START_DISMISSED) {
+        return "another member was restored, and its cluster has dismissed this member";
+    }
+    return start->facts.takeover.objection == OBJECTION_LATER_WRITES && start->facts.takeover.outcome == TAKEOVER_HELD
+               ? "the restore will not take effect while another member has later writes"
+               : "another member was restored";
+}
+
 const char *verdict_problem(const struct start *start)
 {
     const struct start_files *files = &start->facts.files;
@@ -65,8 +78,7 @@ const char *verdict_problem(const struct start *start)
         return disagreements[files->agreement].problem;
     default:
         if (start_is_about_restore(start->decision.reason)) {
-            return start->decision.reason == START_OVERTAKEN ? "the restore will not take effect"
-                                                             : "another member was restored";
+            return problem_of_restore(start);
         }
         if ((files->marks & REPAIR_MARK_DIVERGED) != 0) {
             return "this member has another history than the other members";
@@ -170,6 +182,20 @@ static const char *first_check(struct member *member, const struct start_files *
     default:
         return NULL;
     }
+}
+
+static const char *first_check_of_restore(const struct start_facts *facts)
+{
+    if (facts->takeover.outcome == TAKEOVER_LEFT_OUT) {
+        return "if this member was removed or replaced, stop and disable its service";
+    }
+    if (facts->takeover.objection == OBJECTION_UNKNOWN_AGE && facts->files.wal_intact) {
+        return "if the clock of this host or of the restored one is wrong, correct it, and this member joins";
+    }
+    if (facts->pending || facts->files.empty) {
+        return NULL;
+    }
+    return "this member may have the only copy of some writes: run `kedgectl status`, which prints how to keep them";
 }
 
 static const char *remove_database(struct member *member, bool has_spare)
@@ -307,8 +333,8 @@ const char *verdict_advice(struct member *member, const struct start *start)
     }
     const bool is_loss = advice != ADVICE_LIFT_LIMIT && start->decision.reason != START_ADDED_NOT_FOUNDER;
     const char *text = is_loss ? first_check(member, &start->facts.files) : NULL, *separator = "; otherwise, ";
-    if (start->decision.reason == START_OTHER_RESTORE && start->facts.takeover.outcome == TAKEOVER_DISMISSED) {
-        text = "if this member was removed or replaced, stop and disable its service";
+    if (start_is_about_restore(start->decision.reason)) {
+        text = first_check_of_restore(&start->facts);
     }
     for (unsigned step = 1; step <= advice; step *= 2) {
         const char *next = (advice & step) != 0 ? step_text(member, start, step) : NULL;

@@ -14,6 +14,7 @@
 #include "snapshot/restore/restore_place.h"
 #include <ctype.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -161,6 +162,9 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes key, struct 
     if (!r->config.dry_run && r->table == BACKEND_MEMBERS) {
         restore_log_note_member(&r->log, value);
     }
+    if (!r->config.dry_run && (r->table == BACKEND_MEMBERS || r->table == BACKEND_MEMBERS_REMOVED)) {
+        restore_log_note_id(&r->log, key);
+    }
     if (is_data(r->table)) {
         r->data_crc = crc32c(crc32c(r->data_crc, key.data, key.len), value.data, value.len);
     }
@@ -265,6 +269,11 @@ static int write_directory(struct snapshot_restore *r)
     int error = r->cut == NULL || r->config.no_leases ? 0 : kv_as_of_leases(r->cut, add_row, r->build);
     for (size_t i = 0; i < r->log.row_count && error == 0; i++) {
         error = snapshot_build_add(r->build, &r->log.rows[i]);
+    }
+    for (size_t i = 0; i < r->log.dismissed.count && error == 0; i++) {
+        const struct bytes id = bytes_str(arena_printf(&r->log.arena, "%" PRIx64, r->log.dismissed.ids[i]));
+        error = snapshot_build_add(
+            r->build, &(struct backend_op){BACKEND_PUT, BACKEND_MEMBERS_REMOVED, id, bytes_str("removed")});
     }
     for (size_t i = 0; i < sizeof r->log.marks / sizeof r->log.marks[0] && error == 0; i++) {
         error = snapshot_build_add(r->build, &r->log.marks[i]);

@@ -39,6 +39,12 @@ struct snapshot_takeover {
      * With 0, the restored member is the only voter, and the others are learners. */
     uint64_t history;
     uint64_t replaced; /* the history of this host's old data; 0 = unknown */
+    /* For a recovery: the source's present and former members count as removed, and so do the founders, which hosts
+     * without data could become again. The cluster ID is listed with them, which tells every member, also a later one,
+     * that its cluster dismisses those members. */
+    bool dismisses;
+    const uint64_t *founders;
+    size_t founder_count;
     /* The members are only a guess. If the source's voters include all of them, the others are added. */
     bool completes_members;
     /* Optional. Returns NULL, or why the restore must not go on with these members. */

@@ -65,6 +65,21 @@ static struct backend_op mark(struct restore_log *log, const char *name, uint64_
 void restore_log_init(struct restore_log *log, const struct snapshot_restore_config *config)
 {
     *log = (struct restore_log){.config = config, .chosen = config->members, .row_count = config->member_count};
+    const struct snapshot_takeover *takeover = config->takeover;
+    if (takeover != NULL && takeover->dismisses) {
+        raft_ids_add(&log->dismissed, takeover->cluster_id);
+        for (size_t i = 0; i < takeover->founder_count; i++) {
+            raft_ids_add(&log->dismissed, takeover->founders[i]);
+        }
+    }
+}
+
+void restore_log_note_id(struct restore_log *log, struct bytes key)
+{
+    const uint64_t id = strtoull(arena_printf(&log->arena, "%.*s", (int)key.len, (const char *)key.data), NULL, 16);
+    if (log->dismissed.count > 0 && id != 0) {
+        raft_ids_add(&log->dismissed, id);
+    }
 }
 
 void restore_log_note_member(struct restore_log *log, struct bytes value)
@@ -138,6 +153,7 @@ void restore_log_plan(struct restore_log *log)
 void restore_log_free(struct restore_log *log)
 {
     free(log->source_voters);
+    free(log->dismissed.ids);
     arena_free(&log->arena);
 }
 
@@ -215,7 +231,7 @@ static int write_snap(struct restore_log *log, const struct wal_fs *fs, const ch
     }
     struct buffer json = {0};
     char *reason = NULL;
-    snap_file_v2_json(&json, members, log->row_count, NULL, 0, NULL);
+    snap_file_v2_json(&json, members, log->row_count, log->dismissed.ids, log->dismissed.count, NULL);
     int error = snap_file_write(fs, dir, log->at, conf, buffer_bytes(&json), &reason);
     buffer_free(&json);
     return take_reason(log, error, reason);

@@ -19,6 +19,7 @@ struct restore_log {
     uint64_t cluster_id, member_id;
     struct backend_op *rows; /* the records of table `members` */
     size_t row_count;
+    struct raft_ids dismissed;  /* for table `members_removed` */
     struct backend_op marks[3]; /* records that tie the backend to this WAL (kv/recovery/backend_meta.h) */
     struct raft_position at;    /* the checkpoint, which is also the backend's applied position */
     char reason[700];
@@ -28,7 +29,9 @@ struct restore_log {
 void restore_log_init(struct restore_log *log, const struct snapshot_restore_config *config);
 /* Takes the value of a record of the source's members. */
 void restore_log_note_member(struct restore_log *log, struct bytes value);
-/* Sets the other fields. Call it after the last restore_log_note_member. */
+/* Takes the key of a record of the source's members, or of its removed ones. */
+void restore_log_note_id(struct restore_log *log, struct bytes key);
+/* Sets the other fields. Call it after the last record. */
 void restore_log_plan(struct restore_log *log);
 /* Writes and syncs the WAL, its .snap file and any takeover file. source: see struct takeover_file. Returns 0,
  * ERR_DISK_FULL or ERR_IO. */

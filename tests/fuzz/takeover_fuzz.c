@@ -11,16 +11,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void decide(const Kedgepb__History *description, unsigned variant, struct arena *arena)
 {
     const struct takeover_state state = {.address = 1, .write_ms = NOW_MS - 1000, .command_ms = NOW_MS - 2000};
-    Kedgepb__History *own = takeover_describe(&state, NULL, NOW_MS, arena);
+    Kedgepb__History *own = takeover_describe(&state, NULL, 1, 1, NOW_MS, arena);
     own->id = 1;
     own->standing->pending = (variant & 1) != 0;
-    const struct takeover_party peer = {description, NOW_MS - 10, NOW_MS};
-    const struct takeover_verdict verdict = takeover_decide(&(struct takeover_facts){.own = {own, NOW_MS, NOW_MS},
-                                                                                     .running = (variant & 2) != 0,
-                                                                                     .alone = (variant & 4) != 0,
-                                                                                     .peers = &peer,
-                                                                                     .peer_count = 1});
+    const struct takeover_party peer = {description, NOW_MS - 10, NOW_MS, true};
+    const struct takeover_verdict verdict =
+        takeover_decide(&(struct takeover_facts){.own = {own, NOW_MS, NOW_MS, false},
+                                                 .running = (variant & 2) != 0,
+                                                 .alone = (variant & 4) != 0,
+                                                 .peers = &peer,
+                                                 .peer_count = 1});
     CHECK(verdict.outcome != TAKEOVER_JOIN || own->standing->pending || description->standing->command_age_ms < 1000);
+    CHECK(!takeover_dismisses(description, own, true) || description->standing->recovered);
+    CHECK(!takeover_has_no_learner(description, own) || description->standing->has_quorum);
+    CHECK(!takeover_has_own_writes(&peer, &(struct takeover_party){.description = own}) || description->id != own->id);
     CHECK(strchr(takeover_explain(&verdict, arena), '\n') == NULL);
 }
 

@@ -47,6 +47,12 @@ static bool was_removed(void *owner, uint64_t id)
     return id == m->removed_id;
 }
 
+static bool stops_other_history(void *owner, uint64_t id, uint64_t history)
+{
+    (void)history;
+    return was_removed(owner, id);
+}
+
 static void describe(void *owner, struct buffer *out)
 {
     const struct peer_fixture_member *m = owner;
@@ -104,7 +110,7 @@ static const struct peer_events events = {
     .snapshot_reported = on_reported,
     .removed = on_removed,
     .was_removed = was_removed,
-    .stops_other_history = was_removed,
+    .stops_other_history = stops_other_history,
     .describe = describe,
     .conflict = on_conflict,
     .snapshot_begin = on_snapshot,

@@ -145,11 +145,7 @@ static const char *check_members(const void *arg, const struct snapshot_restore_
 static uint64_t choose_cluster_id(const struct site *site, const struct takeover *t)
 {
     const struct config *config = &site->config;
-    uint64_t *founders = arena_alloc(site->arena, (config->initial_member_count + 1) * sizeof *founders);
-    for (size_t i = 0; i < config->initial_member_count; i++) {
-        const struct url_list *urls = &config->initial_members[i].peer_urls;
-        founders[i] = ids_member(bootstrap_url_texts(site->arena, urls), urls->count, config->initial_cluster_token);
-    }
+    uint64_t *founders = takeover_founders(&site->settings, site->arena);
     return site->found.survey.cluster_id != 0   ? site->found.survey.cluster_id
            : site->old.cluster_id != 0          ? site->old.cluster_id
            : site_is_in_backup(site, t->backup) ? t->backup->cluster_id
@@ -259,6 +255,9 @@ const char *takeover_run(struct site *site, struct takeover *t)
         .term = takeover_term(&site->found, site->command_ms),
         .history = t->requires_majority ? random_entropy() | UINT64_C(1) << 63 : 0,
         .replaced = takeover_replaced(&site->found),
+        .dismisses = t->dismisses,
+        .founders = takeover_founders(&site->settings, site->arena),
+        .founder_count = site->settings.initial_count,
         .check_members = t->requires_majority ? check_members : NULL,
         .arg = &(struct member_check){site, t},
         .completes_members = site->found.members_from_flags && t->requires_majority};

@@ -12,6 +12,7 @@ struct takeover {
     const struct backup_manifest *backup;  /* NULL if the source has no manifest */
     int64_t revision;                      /* of the source, or a lower one; 0 = unknown */
     bool requires_majority;
+    bool dismisses; /* it is a recovery */
 
     /* From takeover_note_backups. */
     int64_t highest_revision;

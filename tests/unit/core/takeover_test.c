@@ -1,6 +1,7 @@
 /* The rules of a restore, as a table of what the members say. */
 #include "base/pb/pb.h"
 #include "core/takeover.h"
+#include "kv/cluster/lineage.h"
 #include "kv/raft_internal.pb-c.h"
 #include <setjmp.h>
 #include <stdarg.h>
@@ -33,7 +34,9 @@ static Kedgepb__History *describe(unsigned slot, uint64_t history, bool restored
 
 static Kedgepb__History *old(unsigned slot, int64_t write_age_ms)
 {
-    return describe(slot, 1, false, write_age_ms);
+    Kedgepb__History *description = describe(slot, 1, false, write_age_ms);
+    description->origin = KV_LINEAGE_BOOTSTRAP;
+    return description;
 }
 
 static Kedgepb__History *restored(unsigned slot)
@@ -50,16 +53,42 @@ static Kedgepb__History *serving(Kedgepb__History *description)
     return description;
 }
 
+static Kedgepb__History *lone(unsigned slot, bool pending)
+{
+    Kedgepb__History *description = serving(restored(slot));
+    description->voters = 1;
+    description->origin = KV_LINEAGE_RESTORE;
+    description->standing->source = 7;
+    description->standing->replaced = 1;
+    description->standing->pending = pending;
+    description->standing->write_age_ms = pending ? COMMAND_AGE_MS : 0;
+    return description;
+}
+
+static Kedgepb__History *recovery(unsigned slot, bool pending)
+{
+    Kedgepb__History *description = lone(slot, pending);
+    description->standing->recovered = true;
+    return description;
+}
+
+static Kedgepb__History *with_history(Kedgepb__History *description, uint64_t id, enum kv_lineage_origin origin)
+{
+    description->id = id;
+    description->origin = origin;
+    return description;
+}
+
 static struct takeover_verdict decide(bool running, const Kedgepb__History *own, const Kedgepb__History *a,
                                       const Kedgepb__History *b)
 {
     static struct takeover_party peers[2];
-    peers[0] = (struct takeover_party){a, NOW_MS - RESPONSE_MS, NOW_MS};
-    peers[1] = (struct takeover_party){b, NOW_MS - RESPONSE_MS, NOW_MS};
-    return takeover_decide(&(struct takeover_facts){.own = {own, NOW_MS, NOW_MS},
+    const bool is_recovery = own->standing->recovered;
+    peers[0] = (struct takeover_party){a, NOW_MS - RESPONSE_MS, NOW_MS, is_recovery};
+    peers[1] = (struct takeover_party){b, NOW_MS - RESPONSE_MS, NOW_MS, is_recovery};
+    return takeover_decide(&(struct takeover_facts){.own = {own, NOW_MS, NOW_MS, false},
                                                     .running = running,
                                                     .alone = own->voters == 1,
-                                                    .with_others = true,
                                                     .peers = peers,
                                                     .peer_count = b != NULL ? 2 : 1});
 }
@@ -72,7 +101,6 @@ static void test_a_member_joins_only_if_its_last_write_is_certainly_older(void *
     assert_int_equal(decide(false, old(1, BEFORE_MS), restored(0), NULL).outcome, TAKEOVER_JOIN);
     assert_int_equal(decide(false, old(1, COMMAND_AGE_MS + RESPONSE_MS), restored(0), NULL).outcome, TAKEOVER_UNSURE);
     assert_int_equal(decide(false, old(1, COMMAND_AGE_MS - 1), restored(0), NULL).objection, OBJECTION_LATER_WRITES);
-    assert_int_equal(decide(false, old(1, -BEFORE_MS), restored(0), NULL).objection, OBJECTION_LATER_WRITES);
     assert_int_equal(decide(false, undated, restored(0), NULL).objection, OBJECTION_UNKNOWN_AGE);
     assert_int_equal(decide(false, old(1, BEFORE_MS), old_release, NULL).objection, OBJECTION_UNKNOWN_AGE);
 }
@@ -117,16 +145,69 @@ static void test_a_majority_needs_the_same_voters_and_a_higher_revision(void **s
     assert_int_equal(decide(false, old(1, BEFORE_MS), larger, NULL).objection, OBJECTION_MORE_VOTERS);
 }
 
-static void test_a_leader_or_a_later_write_overtakes_a_pending_restore(void **state)
+static void test_only_a_leader_overtakes_a_pending_restore(void **state)
 {
     (void)state;
     assert_int_equal(decide(true, restored(0), old(1, BEFORE_MS), NULL).outcome, TAKEOVER_NONE);
-    assert_int_equal(decide(true, restored(0), old(1, AFTER_MS), NULL).outcome, TAKEOVER_OVERTAKEN);
+    assert_int_equal(decide(true, restored(0), old(1, AFTER_MS), NULL).outcome, TAKEOVER_NONE);
     assert_int_equal(decide(true, restored(0), serving(old(1, BEFORE_MS)), NULL).outcome, TAKEOVER_OVERTAKEN);
-    Kedgepb__History *close_call = old(1, COMMAND_AGE_MS - 1);
-    assert_int_equal(decide(true, restored(0), close_call, NULL).outcome, TAKEOVER_NONE);
-    close_call->standing->declines = restored(0)->id;
-    assert_int_equal(decide(true, restored(0), close_call, NULL).outcome, TAKEOVER_OVERTAKEN);
+    assert_int_equal(decide(true, lone(0, true), old(1, AFTER_MS), NULL).outcome, TAKEOVER_HELD);
+    assert_int_equal(decide(true, recovery(0, true), serving(old(1, AFTER_MS)), NULL).outcome, TAKEOVER_OVERTAKEN);
+}
+
+static void test_a_clock_only_delays(void **state)
+{
+    (void)state;
+    assert_int_equal(decide(false, old(1, -BEFORE_MS), restored(0), NULL).outcome, TAKEOVER_UNSURE);
+    assert_int_equal(decide(false, old(1, -BEFORE_MS), restored(0), old(2, AFTER_MS)).outcome, TAKEOVER_DECLINE);
+    assert_int_equal(decide(false, old(1, BEFORE_MS), restored(0), old(2, AFTER_MS)).outcome, TAKEOVER_JOIN);
+    assert_int_equal(decide(true, lone(0, true), old(1, -BEFORE_MS), NULL).outcome, TAKEOVER_NONE);
+}
+
+static void test_whom_a_recovery_dismisses(void **state)
+{
+    (void)state;
+    const struct {
+        const Kedgepb__History *member;
+        bool while_pending, once_it_stands;
+    } cases[] = {
+        {old(1, AFTER_MS), false, true},
+        {with_history(old(1, AFTER_MS), 1, KV_LINEAGE_FORCE_NEW), false, true},
+        {with_history(old(1, AFTER_MS), 0, KV_LINEAGE_LEGACY), true, true},
+        {with_history(old(1, AFTER_MS), 2, KV_LINEAGE_BOOTSTRAP), true, true},
+        {with_history(old(1, AFTER_MS), 2, KV_LINEAGE_FORCE_NEW), false, false},
+        {with_history(old(1, AFTER_MS), 2, KV_LINEAGE_RESTORE), false, false},
+        {lone(1, false), false, true}, /* its ID is random, so the recovery's data descends from it */
+        {lone(0, false), false, false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_int_equal(takeover_dismisses(recovery(0, true), cases[i].member, true), cases[i].while_pending);
+        assert_int_equal(takeover_dismisses(recovery(0, false), cases[i].member, true), cases[i].once_it_stands);
+        assert_false(takeover_dismisses(recovery(0, false), cases[i].member, false));
+        assert_false(takeover_dismisses(lone(0, false), cases[i].member, true));
+    }
+}
+
+static void test_no_member_overtakes_the_recovery_that_stops_it(void **state)
+{
+    (void)state;
+    const Kedgepb__History *second = serving(with_history(old(1, AFTER_MS), 2, KV_LINEAGE_BOOTSTRAP)),
+                           *unknown = serving(with_history(old(1, AFTER_MS), 0, KV_LINEAGE_LEGACY));
+    assert_int_equal(decide(false, recovery(0, true), second, NULL).outcome, TAKEOVER_NONE);
+    assert_int_equal(decide(true, recovery(0, true), unknown, NULL).outcome, TAKEOVER_NONE);
+    assert_int_equal(decide(false, recovery(0, true), unknown, NULL).outcome, TAKEOVER_OVERTAKEN);
+}
+
+static void test_only_a_current_list_proves_that_no_learner_waits(void **state)
+{
+    (void)state;
+    Kedgepb__History *lagging = lone(0, false), *with_learner = lone(0, false);
+    lagging->standing->list_may_lag = true;
+    with_learner->standing->places[1] = KEDGEPB__STANDING__PLACE__ADDED;
+    assert_true(takeover_has_no_learner(lone(0, false), old(1, AFTER_MS)));
+    assert_false(takeover_has_no_learner(lagging, old(1, AFTER_MS)));
+    assert_false(takeover_has_no_learner(with_learner, old(1, AFTER_MS)));
+    assert_false(takeover_has_no_learner(restored(0), old(1, AFTER_MS)));
 }
 
 static void test_an_abandoned_restore_does_not_keep_a_later_recovery_from_starting(void **state)
@@ -138,21 +219,18 @@ static void test_an_abandoned_restore_does_not_keep_a_later_recovery_from_starti
     waiting->standing->command_age_ms = waiting->standing->write_age_ms = BEFORE_MS;
     assert_int_equal(decide(false, recovered, waiting, NULL).outcome, TAKEOVER_DECLINE);
     waiting->standing->command_age_ms = waiting->standing->write_age_ms = AFTER_MS;
-    assert_int_equal(decide(false, recovered, waiting, NULL).outcome, TAKEOVER_RIVAL);
+    assert_int_equal(decide(false, recovered, waiting, NULL).outcome, TAKEOVER_HELD);
 }
 
-static void test_an_only_voter_with_writes_stops_only_for_a_quorum_that_it_lists(void **state)
+static void test_nothing_stops_an_only_voter_that_has_writes(void **state)
 {
     (void)state;
-    Kedgepb__History *lone = serving(restored(0));
-    lone->voters = 1;
-    lone->standing->pending = false;
-    lone->standing->write_age_ms = 0;
-    assert_int_equal(decide(true, lone, old(1, AFTER_MS), NULL).outcome, TAKEOVER_NONE);
-    assert_int_equal(decide(true, lone, restored(1), NULL).outcome, TAKEOVER_DECLINE);
-    assert_int_equal(decide(true, lone, serving(old(1, AFTER_MS)), NULL).outcome, TAKEOVER_OVERTAKEN);
-    lone->n_members = lone->standing->n_addresses = lone->standing->n_places = 1;
-    assert_int_equal(decide(true, lone, serving(old(1, AFTER_MS)), NULL).outcome, TAKEOVER_NONE);
+    for (int running = 0; running < 2; running++) {
+        assert_int_equal(decide(running, lone(0, false), old(1, AFTER_MS), NULL).outcome, TAKEOVER_NONE);
+        assert_int_equal(decide(running, lone(0, false), restored(1), NULL).outcome, TAKEOVER_DECLINE);
+        assert_int_equal(decide(running, lone(0, false), serving(old(1, AFTER_MS)), NULL).outcome, TAKEOVER_NONE);
+        assert_int_equal(decide(running, recovery(0, false), recovery(1, false), NULL).outcome, TAKEOVER_DECLINE);
+    }
 }
 
 static void test_of_two_pending_restores_one_gives_way_only_for_the_same_data(void **state)
@@ -212,8 +290,12 @@ int main(void)
         cmocka_unit_test(test_a_leader_keeps_its_members),
         cmocka_unit_test(test_an_empty_host_respects_an_objection_until_the_restore_has_a_quorum),
         cmocka_unit_test(test_a_majority_needs_the_same_voters_and_a_higher_revision),
-        cmocka_unit_test(test_a_leader_or_a_later_write_overtakes_a_pending_restore),
-        cmocka_unit_test(test_an_only_voter_with_writes_stops_only_for_a_quorum_that_it_lists),
+        cmocka_unit_test(test_only_a_leader_overtakes_a_pending_restore),
+        cmocka_unit_test(test_a_clock_only_delays),
+        cmocka_unit_test(test_whom_a_recovery_dismisses),
+        cmocka_unit_test(test_no_member_overtakes_the_recovery_that_stops_it),
+        cmocka_unit_test(test_only_a_current_list_proves_that_no_learner_waits),
+        cmocka_unit_test(test_nothing_stops_an_only_voter_that_has_writes),
         cmocka_unit_test(test_of_two_pending_restores_one_gives_way_only_for_the_same_data),
         cmocka_unit_test(test_an_abandoned_restore_does_not_keep_a_later_recovery_from_starting),
         cmocka_unit_test(test_which_entries_are_client_writes),

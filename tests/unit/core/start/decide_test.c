@@ -126,6 +126,8 @@ static const char *broken_rule(const struct start_facts *f, struct start_decisio
          "a copy without checksums is never preferred to a peer"},
         {d.action == START_ASK_REPLACEMENT && (f->files.marks & REPAIR_MARK_DIVERGED) != 0,
          "only an operator gives up writes that the others lack"},
+        {d.action == START_RESUME && (f->files.marks & (REPAIR_MARK_DISMISSED | REPAIR_MARK_OVERTAKEN)) != 0,
+         "a member that was dismissed or overtaken does not run"},
         {d.action == START_FORCE && !start_forces(f->settings, f->files.marks), "forcing takes effect once"},
         {d.action == START_REFUSE && (d.advice == 0 || d.reason == START_NO_REASON),
          "a refusal says why, and what to do"},
