@@ -1,106 +1,268 @@
-/* The four rules of a restore (docs/internals/backup-and-restore.md), for three hosts and two commands, with crashes,
- * restarts, partitions and one lost disk. chaos/model/run checks it. -DWITHOUT=N removes rule N.
+/* The rules of a restore or recovery (docs/internals/backup-and-restore.md), for three hosts and two commands, with
+ * crashes, restarts, partitions, wrong clocks, removals, and clients that write to every member. chaos/model/run checks it.
  *
- * History 0 is the old cluster, and command N creates history N. Raft is abstracted: a history has a leader, and accepts a
- * write, while a quorum of its voters runs and is connected. Time is the number of commands that have run. */
+ *   -DWITHOUT=NP  removes part P of rule N      -DDISKS    two hosts can lose their disks, and bootstrap again
+ *   -DONLY=NAME   checks only this property     -DREPLACE  the operator can run `member replace` once
+ *
+ * History 0 is the old cluster, and command N creates history N. Raft is abstracted: a history has a leader, and serves
+ * its clients, while a quorum of its voters runs. Time is the number of commands that have run.
+ *
+ * A meeting of two members is one step, so no description is out of date when it arrives. No meeting has to happen, which
+ * covers every partition. A partition can also hide a peer's objection, so no start and no join waits for one here. */
 #ifndef WITHOUT
 #define WITHOUT 0
 #endif
-#define RULE(n) (WITHOUT != n)
-#define EMPTY 3
-#define NOBODY 3
+#ifndef ONLY
+#define ONLY all
+#endif
+#define RULE(n, part) (WITHOUT != 10 * n + part)
+#define REQUIRE(property, condition) assert((ONLY != all && ONLY != property) || (condition))
 
+#define BOOT 3 /* the history of a second bootstrap, which has the member IDs of history 0 */
+#define EMPTY 4
+#define EVERYONE 7
+
+mtype = { recover, restore, majority };
+mtype = { all,
+    standing_side_serves,  /* only a later command or a lost disk stops a side that has acknowledged a write */
+    recovery_beats_empty,  /* a second bootstrap never keeps a recovery from serving */
+    old_data_stays_hidden, /* no client reads from an old member that has met a standing recovery */
+    newer_writes_stay,     /* a write is set aside only on a command that came after it */
+    clock_only_delays,     /* a wrong clock alone overtakes nothing */
+    quorum_goes_on,        /* no restore, and no pending recovery, stops a cluster that serves */
+    overtaken_stays,       /* no client reads from an overtaken restore or recovery */
+    one_side_is_left,      /* two sides never end each other */
+    one_majority           /* with --require-majority, at most one history serves */
+};
+
+/* By host. */
 byte history[3];
-byte written[3];  /* the time of the last write in the host's log; a command counts as a write */
-bool newest[3];   /* the host has an acknowledged write from after the last command */
-bool up[3], overtaken[3];
-byte cut = NOBODY;
+byte written[3]; /* the time of the last write in its log; a command or a membership change counts as a write */
+bool up[3], overtaken[3], dismissed[3];
+bool warned[3];  /* it has seen the other side's leader without a learner for it */
 
-byte commands;
-byte founder[3];  /* by history, as are the following */
-byte claimed[3];  /* a bit for each host that has taken its place in it */
-bool majority[3]; /* --require-majority */
-bool alone[3];    /* its founder is the only voter */
-bool pending[3];  /* it has acknowledged nothing */
-bool beaten[3];   /* it has met the proof that the cluster has moved on; only the assertions read this */
-bool same_source, disk_lost;
+/* By history. A set has a bit for each host, or for each history. */
+mtype kind[5];
+byte voters[5], expected[5], added[5]; /* the command expects a host; `member replace` adds a learner for it */
+byte replaced[5];                      /* the histories whose member IDs a recovery has removed */
+bool pending[5];
 
+byte commands, lost_disks;
+bool replace_ran;
+byte was; /* 0 between steps */
+
+/* Only the properties read these. */
+bool newest[3];    /* the host has an acknowledged write from after the last command */
+bool condemned[3]; /* `member replace` ran when the host's side already had writes of its own */
+bool met[3];       /* it has met a standing recovery that replaced its history */
+bool beaten[5];    /* a cluster that served has met this history while it was pending */
+bool excused[5];   /* a later command or a lost disk may stop it */
+byte ended_by[5] = EMPTY;
+
+/* --- Raft --------------------------------------------------------------------------------------------------------- */
+
+#define BIT(n) (1 << (n))
+#define HAS(set, n) ((set) >> (n) & 1)
+#define SIZE(set) (HAS(set, 0) + HAS(set, 1) + HAS(set, 2))
+#define IS_QUORUM(set, x) (2 * SIZE((set) & voters[x]) > SIZE(voters[x]))
 #define NEXT(h, n) ((h + n) % 3)
-#define THIRD(h, p) (3 - h - p)
-#define LINKED(h, p) (up[p] && cut != h && cut != p)
-#define PAIRED(h, p) (LINKED(h, p) && history[h] == history[p])
-#define RUNS(h) (up[h] && history[h] != EMPTY)
-#define LONE(h) (history[h] != EMPTY && alone[history[h]] && founder[history[h]] == h)
-#define PENDING(h) (history[h] != EMPTY && pending[history[h]] && founder[history[h]] == h)
-#define QUORUM(h) (RUNS(h) && !alone[history[h]] && (PAIRED(h, NEXT(h, 1)) || PAIRED(h, NEXT(h, 2))))
-#define SERVES(h) (QUORUM(h) || (up[h] && LONE(h)))
-#define MEETS(h, p) (LINKED(h, p) && history[p] != EMPTY && history[p] != history[h])
-#define EXPECTS(p, h) (history[p] != 0 && (claimed[history[p]] & (1 << h)) == 0)
-#define MOVED_ON(p, since) (SERVES(p) || (!PENDING(p) && written[p] >= since))
+#define PAIRED(h, p) (up[p] && history[h] == history[p])
+#define MEETS(h, p) (up[p] && history[h] != history[p])
+#define VOTES(h) HAS(voters[history[h]], h)
+#define LONE(h) (voters[history[h]] == BIT(h))
+#define HELPS(p, h) (PAIRED(h, p) && VOTES(p))
+#define SERVES(h) (up[h] && VOTES(h) && (LONE(h) || HELPS(NEXT(h, 1), h) || HELPS(NEXT(h, 2), h)))
 
-/* Rule 1, for the host's own data and for the objection of a peer that it reaches. */
-#define LOSES_NOTHING(h, p) (history[h] == EMPTY || written[h] < history[p] || (PENDING(h) && same_source))
-#define OBJECTS(h, p, o) (LINKED(h, o) && history[o] != EMPTY && history[o] != history[p] && MOVED_ON(o, history[p]))
-#define MAY_JOIN(h, p) (!RULE(1) || (LOSES_NOTHING(h, p) && !OBJECTS(h, p, THIRD(h, p))))
-#define IS_OVERTAKEN(h, p) (MEETS(h, p) && ((PENDING(h) && MOVED_ON(p, history[h])) || (LONE(h) && QUORUM(p))))
-#define SPLIT(h, p) (SERVES(p) && history[p] != history[h] && majority[history[h]] && majority[history[p]])
+/* --- the rules ---------------------------------------------------------------------------------------------------- */
 
-inline restore(h, with_majority) {
+#define COMMANDED(x) (x == 1 || x == 2)
+#define PENDING(h) pending[history[h]]
+#define STANDS(h) (COMMANDED(history[h]) && !PENDING(h))
+#define IS_RECOVERY(h) (kind[history[h]] == recover)
+#define REPLACES(p, h) HAS(replaced[history[p]], history[h])
+#define IS_SECOND_BOOTSTRAP(p, h) (history[p] == BOOT && REPLACES(h, p))
+
+/* With -DCLOCK, any write can look newer than the command. */
+#ifdef CLOCK
+#define LOOKS_NEWER(p, h) (!PENDING(p))
+#else
+#define LOOKS_NEWER(p, h) (!PENDING(p) && !IS_OLDER(p, h))
+#endif
+#define IS_OLDER(h, p) (written[h] < history[p])
+
+/* Rule 6. The only voter of a restored cluster also stops for a quorum of several voters that it has not removed. */
+#define WAS_REMOVED(p, h) (!HAS(voters[history[h]] | expected[history[h]] | added[history[h]], p))
+#define OVERTAKES(p, h) (MEETS(h, p) && ((PENDING(h) && (LONE(h) || !SERVES(h)) && !(PENDING(p) && LONE(p) && SERVES(h)) && \
+    (SERVES(p) || LOOKS_NEWER(p, h))) || (STANDS(h) && LONE(h) && SERVES(p) && !LONE(p) && !WAS_REMOVED(p, h))))
+#define DELAYS(p, h) (MEETS(h, p) && LONE(h) && SERVES(p) && !PENDING(p) && !WAS_REMOVED(h, p))
+
+/* A removed member without a leader exits, but nothing records that. */
+#define DISMISSES(p, h) (SERVES(p) && COMMANDED(history[p]) && WAS_REMOVED(h, p) && !SERVES(h) && IS_OLDER(h, p))
+#define DURABLE false
+
+/* Rule 5. A pending command has acknowledged nothing, so it may also give way to an earlier one of the same data. */
+#define LOSES_NOTHING(h, p) (history[h] == EMPTY || IS_OLDER(h, p) || (PENDING(h) && SERVES(p)) || !RULE(5, 1))
+#define MAY_JOIN(h, p) (HAS(expected[history[p]], h) && VOTES(p) && LOSES_NOTHING(h, p))
+#define MAY_BECOME_LEARNER(h, p) (HAS(added[history[p]], h) && SERVES(p) && (warned[h] || !RULE(5, 2)))
+/* The leader's member list is current. A follower's may lack a learner that was added long ago. */
+#define SHOWS_NO_LEARNER(p, h) (SERVES(p) && (!HAS(added[history[p]], h) || (!RULE(5, 3) && !LONE(p))))
+
+/* --- the steps ---------------------------------------------------------------------------------------------------- */
+
+#define MARKED(h) (overtaken[h] || dismissed[h])
+#define KEEPS(h, x) (history[h] == x && !MARKED(h))
+#define KEEPERS(x) (KEEPS(0, x) | KEEPS(1, x) << 1 | KEEPS(2, x) << 2)
+#define IS_GONE(x) (history[0] != x && history[1] != x && history[2] != x)
+
+/* A member of history x has stopped for good because of history y. */
+inline judge(x, y) {
+    if
+    :: x != EMPTY && ended_by[x] == EMPTY && (IS_GONE(x) || !IS_QUORUM(KEEPERS(x) | expected[x], x)) ->
+        ended_by[x] = y;
+        REQUIRE(one_side_is_left, ended_by[y] != x || replace_ran);
+        REQUIRE(standing_side_serves, !COMMANDED(x) || pending[x] || excused[x])
+    :: else
+    fi
+}
+
+inline set_aside(h, x) {
+    was = history[h];
+    history[h] = x; written[h] = (COMMANDED(x) -> x : 0);
+    overtaken[h] = false; dismissed[h] = false; warned[h] = false;
+    newest[h] = false; condemned[h] = false; met[h] = false
+}
+
+/* Follows set_aside. The search is much smaller without the traces of a history that no host has. */
+inline forget() {
+    if
+    :: COMMANDED(was) && IS_GONE(was) ->
+        kind[was] = 0; voters[was] = 0; expected[was] = 0; added[was] = 0; replaced[was] = 0;
+        pending[was] = false; beaten[was] = false; excused[was] = false
+    :: else
+    fi;
+    was = 0
+}
+
+inline command(h, what) {
     commands++;
-    history[h] = commands; written[h] = commands; overtaken[h] = false;
+    printf("host %d runs command %d: %e\n", h, commands, what);
+    kind[commands] = what; pending[commands] = true;
+    voters[commands] = (what == majority && RULE(7, 1) -> EVERYONE : BIT(h));
+    expected[commands] = EVERYONE - BIT(h);
+    replaced[commands] = (what == recover -> BIT(history[h]) | replaced[history[h]] : 0);
+    replaced[commands] = replaced[commands] | HAS(replaced[commands], 0) << BOOT;
+    excused[1] = commands == 2 && !IS_GONE(1);
     newest[0] = false; newest[1] = false; newest[2] = false;
-    founder[commands] = h; claimed[commands] = 1 << h; pending[commands] = true;
-    majority[commands] = with_majority; alone[commands] = !with_majority || !RULE(4)
+    set_aside(h, commands); forget()
+}
+
+inline append(a, b) {
+    pending[history[a]] = false; written[a] = commands; written[b] = commands
 }
 
 inline write(a, b) {
-    assert(!beaten[history[a]]);
-    assert(!SPLIT(a, NEXT(a, 1)) && !SPLIT(a, NEXT(a, 2)));
-    pending[history[a]] = false;
-    written[a] = commands; written[b] = commands; newest[a] = true; newest[b] = true
+    printf("hosts %d and %d acknowledge a write in history %d\n", a, b, history[a]);
+    append(a, b); newest[a] = true; newest[b] = true
 }
 
-inline overtake(h) {
-    /* A majority that has formed without the founder no longer depends on it. */
-    beaten[history[h]] = alone[history[h]] || claimed[history[h]] == 1 << h;
-    overtaken[h] = RULE(3); up[h] = false
+inline stop(h, p) {
+    REQUIRE(standing_side_serves, !STANDS(h) || excused[history[h]]);
+    REQUIRE(quorum_goes_on, !SERVES(h) || PENDING(h) || (IS_RECOVERY(p) && (STANDS(p) || history[h] == BOOT)));
+    up[h] = false
 }
 
-#define WITH_PEER(h, p) \
-    :: d_step { QUORUM(h) && PAIRED(h, p) -> write(h, p) } \
-    :: d_step { up[h] && LONE(h) && PAIRED(h, p) -> /* a promotion */ \
-                alone[history[h]] = false; pending[history[h]] = false; written[h] = commands; written[p] = commands } \
-    :: d_step { !up[h] && MEETS(h, p) && EXPECTS(p, h) && MAY_JOIN(h, p) -> \
-                assert(!newest[h]); \
-                history[h] = history[p]; written[h] = history[p]; overtaken[h] = false; \
-                claimed[history[p]] = claimed[history[p]] | 1 << h } \
-    :: d_step { RUNS(h) && MEETS(h, p) && EXPECTS(p, h) && (!SERVES(h) || !RULE(2)) -> /* it decides again */ \
-                assert(!QUORUM(h)); up[h] = false } \
-    :: d_step { !QUORUM(h) && IS_OVERTAKEN(h, p) -> overtake(h) }
+/* The hosts are alike, so the first command can be assumed to run on host 0. */
+#define MAY_COMMAND(h) (!up[h] && (commands == 1 || (commands == 0 && h == 0)))
 
 proctype host(byte h) {
 end: do
-    :: d_step { up[h] -> up[h] = false }
-    :: d_step { !up[h] && history[h] != EMPTY && !overtaken[h] && !IS_OVERTAKEN(h, NEXT(h, 1)) && !IS_OVERTAKEN(h, NEXT(h, 2)) ->
-                up[h] = true }
-    :: d_step { cut = (cut == h -> NOBODY : h) }
-    :: d_step { !up[h] && !disk_lost -> disk_lost = true; history[h] = EMPTY; written[h] = 0; newest[h] = false; overtaken[h] = false }
-    :: d_step { !up[h] && commands < 2 -> restore(h, true) }
-    :: d_step { !up[h] && commands < 2 -> restore(h, false) }
+    :: d_step { up[h] -> printf("host %d stops\n", h); up[h] = false }
+    :: d_step { !up[h] && history[h] != EMPTY && !MARKED(h) -> printf("host %d starts\n", h); up[h] = true }
     :: d_step { up[h] && LONE(h) -> write(h, h) }
-    WITH_PEER(h, NEXT(h, 1))
-    WITH_PEER(h, NEXT(h, 2))
-#ifdef FINISHES
-    /* Rules that refuse everything would pass, so this assertion must fail. */
-    :: d_step { QUORUM(h) && history[0] == 2 && history[1] == 2 && history[2] == 2 && !pending[1] -> assert(!majority[2]) }
+    :: d_step { MAY_COMMAND(h) && history[h] != EMPTY && history[h] != BOOT -> command(h, recover) }
+    :: d_step { MAY_COMMAND(h) -> command(h, restore) }
+    :: d_step { MAY_COMMAND(h) -> command(h, majority) }
+#ifdef DISKS
+    :: d_step { !up[h] && history[h] != EMPTY && lost_disks < 2 ->
+        printf("host %d loses its disk\n", h);
+        lost_disks++; excused[history[h]] = COMMANDED(history[h]); set_aside(h, EMPTY); forget() }
 #endif
+    /* A client reads. */
+    :: d_step { (met[h] || beaten[history[h]]) && SERVES(h) ->
+        printf("host %d serves history %d\n", h, history[h]);
+        REQUIRE(old_data_stays_hidden, !met[h]); REQUIRE(overtaken_stays, !beaten[history[h]]) }
+    od
+}
+
+/* What host h does with its peer p. */
+proctype link(byte h, p) {
+end: do
+    :: d_step { h < p && up[h] && VOTES(h) && HELPS(p, h) -> write(h, p) }
+    :: d_step { PAIRED(h, p) && !VOTES(p) && SERVES(h) ->
+        printf("host %d is promoted\n", p);
+        voters[history[h]] = voters[history[h]] | BIT(p); append(h, p) }
+    :: d_step { HAS(expected[history[h]] & ~voters[history[h]], p) && SERVES(h) && !PENDING(h) ->
+        printf("host %d removes host %d\n", h, p);
+        expected[history[h]] = expected[history[h]] - BIT(p); append(h, h) }
+    :: d_step { !MARKED(h) && OVERTAKES(p, h) ->
+        printf("host %d overtakes host %d\n", p, h);
+        REQUIRE(clock_only_delays, SERVES(p) || !IS_OLDER(p, h));
+        stop(h, p);
+        /* A majority that has formed without this member no longer depends on it. */
+        beaten[history[h]] = beaten[history[h]] || LONE(h) || KEEPERS(history[h]) == BIT(h);
+        overtaken[h] = RULE(6, 2);
+        expected[history[h]] = (overtaken[h] && beaten[history[h]] -> 0 : expected[history[h]]);
+        judge(history[h], history[p]) }
+    :: d_step { MEETS(h, p) && !dismissed[h] && DISMISSES(p, h) ->
+        printf("host %d dismisses host %d\n", p, h);
+        stop(h, p); met[h] = met[h] || (STANDS(p) && REPLACES(p, h)); dismissed[h] = DURABLE;
+        judge(history[h], history[p]) }
+    :: d_step { up[h] && MEETS(h, p) && REPLACES(p, h) && STANDS(p) && VOTES(p) && WAS_REMOVED(h, p) && !DISMISSES(p, h) ->
+        printf("host %d meets host %d, and goes on\n", h, p); met[h] = true }
+    :: d_step { up[h] && MEETS(h, p) && MAY_JOIN(h, p) && (!SERVES(h) || PENDING(h) || !RULE(6, 1)) ->
+        printf("host %d restarts in order to join host %d\n", h, p); stop(h, p) }
+    :: d_step { !up[h] && MEETS(h, p) && (MAY_JOIN(h, p) || MAY_BECOME_LEARNER(h, p)) ->
+        printf("host %d leaves history %d, and joins history %d\n", h, history[h], history[p]);
+        REQUIRE(newer_writes_stay, !newest[h] || (condemned[h] && HAS(added[history[p]], h)));
+        expected[history[p]] = expected[history[p]] & ~BIT(h); added[history[p]] = added[history[p]] & ~BIT(h);
+        set_aside(h, history[p]); judge(was, history[p]); forget() }
+#ifdef DISKS
+    :: d_step { h < p && history[h] == EMPTY && history[p] == EMPTY ->
+        printf("hosts %d and %d bootstrap\n", h, p); history[h] = BOOT; history[p] = BOOT }
+    :: d_step { IS_SECOND_BOOTSTRAP(p, h) && (OVERTAKES(p, h) || DELAYS(p, h)) ->
+        printf("host %d keeps host %d from serving\n", p, h); REQUIRE(recovery_beats_empty, false) }
+#endif
+#ifdef REPLACE
+    /* A pending member is overtaken in the same meeting. */
+    :: d_step { MEETS(h, p) && !warned[h] && (!PENDING(h) || overtaken[h]) && SHOWS_NO_LEARNER(p, h) ->
+        printf("host %d shows host %d no learner\n", p, h); warned[h] = true }
+    :: d_step { !replace_ran && MEETS(h, p) && SERVES(p) ->
+        printf("host %d runs member replace for host %d\n", p, h);
+        replace_ran = true; added[history[p]] = BIT(h); append(p, p);
+        voters[history[p]] = voters[history[p]] & ~BIT(h); expected[history[p]] = expected[history[p]] & ~BIT(h);
+        condemned[h] = !PENDING(h); excused[history[h]] = excused[history[h]] || STANDS(h) }
+#endif
+    :: d_step { MEETS(h, p) && kind[history[h]] == majority && kind[history[p]] == majority && SERVES(h) && SERVES(p) ->
+        printf("hosts %d and %d serve different histories\n", h, p); REQUIRE(one_majority, false) }
+    od
+}
+
+/* Rules that refuse everything would have every property, so the search must reach each of these outcomes. */
+#define FINISHED(x) (KEEPERS(x) == EVERYONE && voters[x] == EVERYONE)
+#define REACH(outcome, condition) :: atomic { condition -> printf(outcome) }
+proctype outcomes() {
+end: do
+    REACH("finished: a recovery\n", kind[1] == recover && FINISHED(1))
+    REACH("finished: a restore\n", kind[1] == restore && FINISHED(1))
+    REACH("finished: a restore with a majority\n", kind[1] == majority && FINISHED(1))
     od
 }
 
 init {
     atomic {
-        majority[0] = true;
-        if :: same_source = true :: skip fi;
-        run host(0); run host(1); run host(2)
+        kind[0] = majority; voters[0] = EVERYONE; kind[BOOT] = majority; voters[BOOT] = EVERYONE;
+        run host(0); run host(1); run host(2);
+        run link(0, 1); run link(0, 2); run link(1, 0); run link(1, 2); run link(2, 0); run link(2, 1);
+        run outcomes()
     }
 }
