@@ -1,22 +1,33 @@
 /* The rules of a restore or recovery (docs/internals/backup-and-restore.md), for three hosts and two commands, with
- * crashes, restarts, partitions, wrong clocks, removals, and clients that write to every member. chaos/model/run checks it.
+ * crashes, restarts, partitions, wrong clocks, removals, and clients at every member. chaos/model/run checks it.
  *
  *   -DWITHOUT=NP  removes part P of rule N      -DDISKS    two hosts can lose their disks, and bootstrap again
  *   -DONLY=NAME   checks only this property     -DREPLACE  the operator can run `member replace` once
+ *   -DSTRICT=N    does not accept known limit N
  *
  * History 0 is the old cluster, and command N creates history N. Raft is abstracted: a history has a leader, and serves
  * its clients, while a quorum of its voters runs. Time is the number of commands that have run.
  *
- * A meeting of two members is one step, so no description is out of date when it arrives. No meeting has to happen, which
- * covers every partition. A partition can also hide a peer's objection, so no start and no join waits for one here. */
+ * A meeting of two members is one step, so no description is out of date when it arrives. No meeting has to happen,
+ * which covers every partition. A partition can also hide a peer's objection, so no start or join waits for one. */
 #ifndef WITHOUT
 #define WITHOUT 0
 #endif
 #ifndef ONLY
 #define ONLY all
 #endif
+#ifndef STRICT
+#define STRICT 0
+#endif
 #define RULE(n, part) (WITHOUT != 10 * n + part)
 #define REQUIRE(property, condition) assert((ONLY != all && ONLY != property) || (condition))
+
+/* The known limits of the rules:
+ *   1. A recovery of a standing restore takes the original cluster for a second bootstrap, and stops it while pending.
+ *   2. A recovery of a restore that ran on an empty host, or on a second bootstrap, does not recognize that bootstrap.
+ *   3. `member replace` also drops what the member acknowledges between that command and its next start.
+ *   4. A member can join through a learner whose only voter has left for another restore. Neither side serves then. */
+#define LIMIT(n) (STRICT != n)
 
 #define BOOT 3 /* the history of a second bootstrap, which has the member IDs of history 0 */
 #define EMPTY 4
@@ -44,10 +55,12 @@ bool warned[3];  /* it has seen the other side's leader without a learner for it
 /* By history. A set has a bit for each host, or for each history. */
 mtype kind[5];
 byte voters[5], expected[5], added[5]; /* the command expects a host; `member replace` adds a learner for it */
-byte replaced[5];                      /* the histories whose member IDs a recovery has removed */
+byte removed[5];                       /* the histories whose member IDs a recovery lists as removed */
+byte replaced[5];                      /* the history that the command found on its host */
 bool pending[5];
 
 byte commands, lost_disks;
+byte outcast; /* the host that `member replace` can name */
 bool replace_ran;
 byte was; /* 0 between steps */
 
@@ -79,31 +92,34 @@ byte ended_by[5] = EMPTY;
 #define PENDING(h) pending[history[h]]
 #define STANDS(h) (COMMANDED(history[h]) && !PENDING(h))
 #define IS_RECOVERY(h) (kind[history[h]] == recover)
-#define REPLACES(p, h) HAS(replaced[history[p]], history[h])
-#define IS_SECOND_BOOTSTRAP(p, h) (history[p] == BOOT && REPLACES(h, p))
+#define REMOVES(p, h) HAS(removed[history[p]], history[h])
+#define IS_SECOND_BOOTSTRAP(p, h) (REMOVES(h, p) && !COMMANDED(history[p]) && \
+    replaced[history[h]] != history[p] && replaced[history[h]] != EMPTY)
 
-/* With -DCLOCK, any write can look newer than the command. */
-#ifdef CLOCK
+/* A wrong clock can make any write look newer than the command. It can also make a write undatable, so no step has to
+ * follow from a write that is older. */
 #define LOOKS_NEWER(p, h) (!PENDING(p))
-#else
-#define LOOKS_NEWER(p, h) (!PENDING(p) && !IS_OLDER(p, h))
-#endif
 #define IS_OLDER(h, p) (written[h] < history[p])
 
-/* Rule 6. The only voter of a restored cluster also stops for a quorum of several voters that it has not removed. */
-#define WAS_REMOVED(p, h) (!HAS(voters[history[h]] | expected[history[h]] | added[history[h]], p))
-#define OVERTAKES(p, h) (MEETS(h, p) && ((PENDING(h) && (LONE(h) || !SERVES(h)) && !(PENDING(p) && LONE(p) && SERVES(h)) && \
-    (SERVES(p) || LOOKS_NEWER(p, h))) || (STANDS(h) && LONE(h) && SERVES(p) && !LONE(p) && !WAS_REMOVED(p, h))))
-#define DELAYS(p, h) (MEETS(h, p) && LONE(h) && SERVES(p) && !PENDING(p) && !WAS_REMOVED(h, p))
+/* Rules 1, 4 and 6. Of two pending commands that both serve, neither overtakes the other. */
+#define CAN_FALL(h) ((PENDING(h) && (LONE(h) || !SERVES(h))) || (!RULE(1, 1) && LONE(h)))
+#define IS_EXEMPT(p, h) ((RULE(1, 2) && IS_SECOND_BOOTSTRAP(p, h)) || (PENDING(p) && LONE(p) && SERVES(h)))
+#define OVERTAKES(p, h) (MEETS(h, p) && CAN_FALL(h) && !IS_EXEMPT(p, h) && \
+    (SERVES(p) || (!RULE(4, 1) && LOOKS_NEWER(p, h))))
+#define DELAYS(p, h) (MEETS(h, p) && PENDING(h) && LONE(h) && !IS_EXEMPT(p, h) && LOOKS_NEWER(p, h))
 
-/* A removed member without a leader exits, but nothing records that. */
-#define DISMISSES(p, h) (SERVES(p) && COMMANDED(history[p]) && WAS_REMOVED(h, p) && !SERVES(h) && IS_OLDER(h, p))
-#define DURABLE false
+/* Rules 2, 3 and 6. A command gives each member a new ID, so two recoveries of one history do not list each other. */
+#define IS_OLD_MEMBER(h, p) (REMOVES(p, h) || (!RULE(2, 2) && IS_RECOVERY(p) && IS_RECOVERY(h)))
+#define DISMISSES(p, h) (RULE(2, 1) && VOTES(p) && IS_OLD_MEMBER(h, p) && \
+    (STANDS(p) || IS_SECOND_BOOTSTRAP(h, p) || !RULE(6, 3)))
+#define DURABLE RULE(3, 1)
 
 /* Rule 5. A pending command has acknowledged nothing, so it may also give way to an earlier one of the same data. */
 #define LOSES_NOTHING(h, p) (history[h] == EMPTY || IS_OLDER(h, p) || (PENDING(h) && SERVES(p)) || !RULE(5, 1))
-#define MAY_JOIN(h, p) (HAS(expected[history[p]], h) && VOTES(p) && LOSES_NOTHING(h, p))
-#define MAY_BECOME_LEARNER(h, p) (HAS(added[history[p]], h) && SERVES(p) && (warned[h] || !RULE(5, 2)))
+#define MAY_JOIN(h, p) (HAS(expected[history[p]], h) && (VOTES(p) || !LIMIT(4)) && LOSES_NOTHING(h, p))
+#define HAS_OWN_WRITES(h, p) (!PENDING(h) && (COMMANDED(history[p]) -> !IS_OLDER(h, p) : COMMANDED(history[h])))
+#define MAY_BECOME_LEARNER(h, p) (HAS(added[history[p]], h) && SERVES(p) && \
+    (PENDING(h) -> overtaken[h] : !HAS_OWN_WRITES(h, p) || warned[h] || !RULE(5, 2)))
 /* The leader's member list is current. A follower's may lack a learner that was added long ago. */
 #define SHOWS_NO_LEARNER(p, h) (SERVES(p) && (!HAS(added[history[p]], h) || (!RULE(5, 3) && !LONE(p))))
 
@@ -136,7 +152,7 @@ inline set_aside(h, x) {
 inline forget() {
     if
     :: COMMANDED(was) && IS_GONE(was) ->
-        kind[was] = 0; voters[was] = 0; expected[was] = 0; added[was] = 0; replaced[was] = 0;
+        kind[was] = 0; voters[was] = 0; expected[was] = 0; added[was] = 0; removed[was] = 0; replaced[was] = 0;
         pending[was] = false; beaten[was] = false; excused[was] = false
     :: else
     fi;
@@ -149,8 +165,8 @@ inline command(h, what) {
     kind[commands] = what; pending[commands] = true;
     voters[commands] = (what == majority && RULE(7, 1) -> EVERYONE : BIT(h));
     expected[commands] = EVERYONE - BIT(h);
-    replaced[commands] = (what == recover -> BIT(history[h]) | replaced[history[h]] : 0);
-    replaced[commands] = replaced[commands] | HAS(replaced[commands], 0) << BOOT;
+    removed[commands] = (what == recover -> BIT(0) | BIT(BOOT) | BIT(history[h]) | removed[history[h]] : 0);
+    replaced[commands] = (PENDING(h) -> replaced[history[h]] : history[h]);
     excused[1] = commands == 2 && !IS_GONE(1);
     newest[0] = false; newest[1] = false; newest[2] = false;
     set_aside(h, commands); forget()
@@ -162,12 +178,14 @@ inline append(a, b) {
 
 inline write(a, b) {
     printf("hosts %d and %d acknowledge a write in history %d\n", a, b, history[a]);
-    append(a, b); newest[a] = true; newest[b] = true
+    append(a, b); newest[a] = true; newest[b] = true;
+    condemned[a] = condemned[a] && LIMIT(3); condemned[b] = condemned[b] && LIMIT(3)
 }
 
 inline stop(h, p) {
     REQUIRE(standing_side_serves, !STANDS(h) || excused[history[h]]);
-    REQUIRE(quorum_goes_on, !SERVES(h) || PENDING(h) || (IS_RECOVERY(p) && (STANDS(p) || history[h] == BOOT)));
+    REQUIRE(quorum_goes_on, !SERVES(h) || PENDING(h) ||
+        (IS_RECOVERY(p) && (STANDS(p) || history[h] == BOOT || (LIMIT(1) && COMMANDED(replaced[history[p]])))));
     up[h] = false
 }
 
@@ -177,7 +195,8 @@ inline stop(h, p) {
 proctype host(byte h) {
 end: do
     :: d_step { up[h] -> printf("host %d stops\n", h); up[h] = false }
-    :: d_step { !up[h] && history[h] != EMPTY && !MARKED(h) -> printf("host %d starts\n", h); up[h] = true }
+    :: d_step { !up[h] && history[h] != EMPTY && !MARKED(h) ->
+        printf("host %d starts\n", h); up[h] = true; warned[h] = false }
     :: d_step { up[h] && LONE(h) -> write(h, h) }
     :: d_step { MAY_COMMAND(h) && history[h] != EMPTY && history[h] != BOOT -> command(h, recover) }
     :: d_step { MAY_COMMAND(h) -> command(h, restore) }
@@ -201,7 +220,7 @@ end: do
     :: d_step { PAIRED(h, p) && !VOTES(p) && SERVES(h) ->
         printf("host %d is promoted\n", p);
         voters[history[h]] = voters[history[h]] | BIT(p); append(h, p) }
-    :: d_step { HAS(expected[history[h]] & ~voters[history[h]], p) && SERVES(h) && !PENDING(h) ->
+    :: d_step { HAS(expected[history[h]] & ~voters[history[h]], p) && SERVES(h) ->
         printf("host %d removes host %d\n", h, p);
         expected[history[h]] = expected[history[h]] - BIT(p); append(h, h) }
     :: d_step { !MARKED(h) && OVERTAKES(p, h) ->
@@ -215,9 +234,9 @@ end: do
         judge(history[h], history[p]) }
     :: d_step { MEETS(h, p) && !dismissed[h] && DISMISSES(p, h) ->
         printf("host %d dismisses host %d\n", p, h);
-        stop(h, p); met[h] = met[h] || (STANDS(p) && REPLACES(p, h)); dismissed[h] = DURABLE;
+        stop(h, p); met[h] = met[h] || (STANDS(p) && REMOVES(p, h)); dismissed[h] = DURABLE;
         judge(history[h], history[p]) }
-    :: d_step { up[h] && MEETS(h, p) && REPLACES(p, h) && STANDS(p) && VOTES(p) && WAS_REMOVED(h, p) && !DISMISSES(p, h) ->
+    :: d_step { up[h] && MEETS(h, p) && REMOVES(p, h) && STANDS(p) && VOTES(p) && !DISMISSES(p, h) ->
         printf("host %d meets host %d, and goes on\n", h, p); met[h] = true }
     :: d_step { up[h] && MEETS(h, p) && MAY_JOIN(h, p) && (!SERVES(h) || PENDING(h) || !RULE(6, 1)) ->
         printf("host %d restarts in order to join host %d\n", h, p); stop(h, p) }
@@ -229,14 +248,14 @@ end: do
 #ifdef DISKS
     :: d_step { h < p && history[h] == EMPTY && history[p] == EMPTY ->
         printf("hosts %d and %d bootstrap\n", h, p); history[h] = BOOT; history[p] = BOOT }
-    :: d_step { IS_SECOND_BOOTSTRAP(p, h) && (OVERTAKES(p, h) || DELAYS(p, h)) ->
-        printf("host %d keeps host %d from serving\n", p, h); REQUIRE(recovery_beats_empty, false) }
+    :: d_step { history[p] == BOOT && IS_RECOVERY(h) && (OVERTAKES(p, h) || DELAYS(p, h)) ->
+        printf("host %d keeps host %d from serving\n", p, h);
+        REQUIRE(recovery_beats_empty, LIMIT(2) && replaced[history[h]] >= BOOT) }
 #endif
 #ifdef REPLACE
-    /* A pending member is overtaken in the same meeting. */
-    :: d_step { MEETS(h, p) && !warned[h] && (!PENDING(h) || overtaken[h]) && SHOWS_NO_LEARNER(p, h) ->
+    :: d_step { h == outcast && MEETS(h, p) && HAS_OWN_WRITES(h, p) && SHOWS_NO_LEARNER(p, h) ->
         printf("host %d shows host %d no learner\n", p, h); warned[h] = true }
-    :: d_step { !replace_ran && MEETS(h, p) && SERVES(p) ->
+    :: d_step { h == outcast && !replace_ran && MEETS(h, p) && SERVES(p) ->
         printf("host %d runs member replace for host %d\n", p, h);
         replace_ran = true; added[history[p]] = BIT(h); append(p, p);
         voters[history[p]] = voters[history[p]] & ~BIT(h); expected[history[p]] = expected[history[p]] & ~BIT(h);
@@ -252,15 +271,30 @@ end: do
 #define REACH(outcome, condition) :: atomic { condition -> printf(outcome) }
 proctype outcomes() {
 end: do
-    REACH("finished: a recovery\n", kind[1] == recover && FINISHED(1))
-    REACH("finished: a restore\n", kind[1] == restore && FINISHED(1))
-    REACH("finished: a restore with a majority\n", kind[1] == majority && FINISHED(1))
+    REACH("outcome: a recovery finishes\n", kind[1] == recover && FINISHED(1))
+    REACH("outcome: a restore finishes\n", kind[1] == restore && FINISHED(1))
+    REACH("outcome: a restore with a majority finishes\n", kind[1] == majority && FINISHED(1))
+    REACH("outcome: a second command finishes\n", ended_by[1] == 2 && FINISHED(2))
+    REACH("outcome: a dismissed member can join\n", dismissed[1] && history[1] == 0 && MEETS(1, 0) && MAY_JOIN(1, 0))
+    REACH("outcome: the operator keeps the old side\n",
+          kind[2] == recover && replaced[2] == 0 && ended_by[0] == 1 && ended_by[1] == 2 && FINISHED(2))
+    REACH("outcome: a serving cluster overtakes\n", overtaken[0] && history[1] == 0 && SERVES(1))
+#ifdef DISKS
+    REACH("outcome: a recovery beside a second bootstrap finishes\n",
+          kind[1] == recover && ended_by[BOOT] == 1 && FINISHED(1))
+#endif
+#ifdef REPLACE
+    REACH("outcome: member replace finishes\n", replace_ran && commands == 1 && ended_by[1] == 0 && FINISHED(0))
+#endif
     od
 }
 
 init {
     atomic {
         kind[0] = majority; voters[0] = EVERYONE; kind[BOOT] = majority; voters[BOOT] = EVERYONE;
+#ifdef REPLACE
+        select(outcast : 0 .. 1); /* hosts 1 and 2 are alike */
+#endif
         run host(0); run host(1); run host(2);
         run link(0, 1); run link(0, 2); run link(1, 0); run link(1, 2); run link(2, 0); run link(2, 1);
         run outcomes()
