@@ -103,6 +103,45 @@ struct histories histories_of(struct arena *arena, const Kedgepb__History *const
     return out;
 }
 
+/* Members that cannot reach each other report no conflict, but the caller may reach both. */
+static bool has_conflict(const Kedgepb__Vitals *const *members, size_t count)
+{
+    uint64_t first = 0;
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t id = members[i]->history != NULL ? members[i]->history->id : 0;
+        if (members[i]->n_conflicts > 0 || (id != 0 && first != 0 && id != first)) {
+            return true;
+        }
+        first = first != 0 ? first : id;
+    }
+    return false;
+}
+
+/* A member's own description is newer than what others report about it, so it comes first. */
+struct histories histories_reported(struct arena *arena, const Kedgepb__Vitals *const *members, size_t count)
+{
+    if (!has_conflict(members, count)) {
+        return (struct histories){0};
+    }
+    size_t described = 0, capacity = count;
+    for (size_t i = 0; i < count; i++) {
+        capacity += members[i]->n_conflicts;
+    }
+    const Kedgepb__History **all = arena_alloc(arena, capacity * sizeof(const Kedgepb__History *));
+    for (size_t i = 0; i < count; i++) {
+        const Kedgepb__History *own = members[i]->history;
+        if (own != NULL && (own->id != 0 || members[i]->n_conflicts > 0)) {
+            all[described++] = own;
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < members[i]->n_conflicts; k++) {
+            all[described++] = members[i]->conflicts[k];
+        }
+    }
+    return histories_of(arena, all, described);
+}
+
 /* --- describing --------------------------------------------------------------------------------------------------- */
 
 static const char *printable(struct arena *arena, const char *text)

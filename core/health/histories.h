@@ -6,6 +6,7 @@
 #define CORE_HEALTH_HISTORIES_H
 
 #include "base/arena.h"
+#include "core/health/vitals.pb-c.h"
 #include "kv/lineage.pb-c.h"
 
 /* The members that are known to run on one history. */
@@ -22,6 +23,8 @@ struct histories {
 
 /* If a member is described several times, the first description counts. The result points to the descriptions. */
 struct histories histories_of(struct arena *arena, const Kedgepb__History *const *descriptions, size_t count);
+/* The histories that these members run on or have met. There is a conflict only if the result has at least two. */
+struct histories histories_reported(struct arena *arena, const Kedgepb__Vitals *const *members, size_t count);
 
 /* Both texts are printable. */
 const char *histories_describe(struct arena *arena, struct histories histories);

@@ -3,44 +3,13 @@
 #include "core/health/histories.h"
 #include "core/health/rules.h"
 
-/* Members that cannot reach each other report no conflict, but the caller may reach both. */
-static bool has_conflict(const struct cluster_view *view)
-{
-    uint64_t first = 0;
-    view_each(member, view)
-    {
-        uint64_t id = member->vitals->history != NULL ? member->vitals->history->id : 0;
-        if (member->vitals->n_conflicts > 0 || (id != 0 && first != 0 && id != first)) {
-            return true;
-        }
-        first = first != 0 ? first : id;
-    }
-    return false;
-}
-
-/* A member's own description is newer than what others report about it, so it comes first. */
 static struct histories collect(const struct cluster_view *view)
 {
-    size_t count = 0, capacity = view->count;
-    view_each(member, view)
-    {
-        capacity += member->vitals->n_conflicts;
+    const Kedgepb__Vitals **all = arena_alloc(view->arena, (view->count + 1) * sizeof(const Kedgepb__Vitals *));
+    for (size_t i = 0; i < view->count; i++) {
+        all[i] = view->members[i].vitals;
     }
-    const Kedgepb__History **all = arena_alloc(view->arena, capacity * sizeof(const Kedgepb__History *));
-    view_each(member, view)
-    {
-        const Kedgepb__History *own = member->vitals->history;
-        if (own != NULL && (own->id != 0 || member->vitals->n_conflicts > 0)) {
-            all[count++] = own;
-        }
-    }
-    view_each(member, view)
-    {
-        for (size_t i = 0; i < member->vitals->n_conflicts; i++) {
-            all[count++] = member->vitals->conflicts[i];
-        }
-    }
-    return histories_of(view->arena, all, count);
+    return histories_reported(view->arena, all, view->count);
 }
 
 static bool is_any(const struct cluster_view *view, const struct member_view *member)
@@ -156,7 +125,7 @@ static void check_voters(struct report *report)
 void check_histories(struct report *report)
 {
     const struct cluster_view *view = report->view;
-    const struct histories histories = has_conflict(view) ? collect(view) : (struct histories){0};
+    const struct histories histories = collect(view);
     if (histories.count < 2) {
         check_waiting_restore(report);
         check_overtaken_restore(report);

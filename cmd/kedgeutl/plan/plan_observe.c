@@ -2,6 +2,7 @@
 #include "cmd/common/printable.h"
 #include "cmd/kedgeutl/init/init_ask.h"
 #include "cmd/kedgeutl/plan/plan_impl.h"
+#include "core/health/histories.h"
 #include <glob.h>
 #include <inttypes.h>
 
@@ -77,16 +78,24 @@ static uint64_t cluster_id(const struct reply *r)
 static void check_one_cluster(const struct observer *o, const struct reply *best)
 {
     struct arena *arena = o->survey->arena;
+    size_t count = 0;
+    for (const struct reply *r = o->replies; r != NULL; r = r->next) {
+        count++;
+    }
+    const Kedgepb__Vitals **members = arena_alloc(arena, count * sizeof(const Kedgepb__Vitals *));
+    count = 0;
     for (const struct reply *r = o->replies; r != NULL; r = r->next) {
         if (r->vitals != NULL && cluster_id(r) != cluster_id(best)) {
             buffer_printf(&o->survey->refusals,
                           "  %s and %s belong to different clusters. Correct the address, or stop the wrong member.\n",
                           printable(arena, r->url), printable(arena, best->url));
-        } else if (r->vitals != NULL && r->vitals->n_conflicts > 0) {
-            buffer_printf(&o->survey->refusals,
-                          "  %s has peers with another history. First follow the advice of kedgectl status.\n",
-                          printable(arena, r->url));
+        } else if (r->vitals != NULL) {
+            members[count++] = r->vitals;
         }
+    }
+    if (histories_reported(arena, members, count).count > 1) {
+        buffer_printf(&o->survey->refusals,
+                      "  A member has peers with another history. First follow the advice of kedgectl status.\n");
     }
 }
 
