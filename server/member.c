@@ -53,7 +53,8 @@ const char *member_unlisted_peer_urls(const struct member *member, const struct 
 {
     const struct url_list *urls = &member->config->initial_advertise_peer_urls;
     const struct kv_member *self = kv_member(kv, member->id);
-    const bool unlisted = member->config->has_own_peer_urls && self != NULL && survey_find(self, 1, 0, urls) == NULL;
+    const bool unlisted = member->config->has_own_peer_urls && self != NULL && survey_find(self, 1, 0, urls) == NULL &&
+                          survey_find(self, 1, 0, &member->peer_urls) == NULL;
     return unlisted ? url_list_text(arena, urls) : NULL;
 }
 

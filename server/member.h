@@ -14,7 +14,8 @@ struct member {
     struct config *config;
     struct arena arena; /* paths */
     const char *member_dir, *snap_dir, *wal_dir, *db_path;
-    const char *backend_path; /* the live database: db_path, except with --etcd-readable */
+    struct url_list peer_urls; /* the advertised ones, in the form that the cluster lists (server/startup/own_urls.h) */
+    const char *backend_path;  /* the live database: db_path, except with --etcd-readable */
     uint64_t id, cluster_id;
     const struct repair_log *repairs;
     struct engine engine;

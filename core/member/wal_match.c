@@ -14,7 +14,8 @@ static uint64_t restored_index(struct backend_read *read)
 }
 
 /* Recognizes a restored backend: it has keys, but no more applied entries than members, so no entry can have written
- * those keys. The WAL from the same restore has a checkpoint at that index, and ends there until the first start. */
+ * those keys. The WAL from the same restore has a checkpoint at that index, and has only entries of term 1 until
+ * the first start. 0.3.0 appended those of --force-new-cluster before it had claimed the backend. */
 static bool is_restored_beside_other_log(const struct kv *kv, const struct kv_stats *stats, struct backend_read *read,
                                          const struct wal_contents *log)
 {
@@ -22,8 +23,7 @@ static bool is_restored_beside_other_log(const struct kv *kv, const struct kv_st
     kv_members(kv, &members);
     bool restored = stats->revision > 1 && stats->applied_index <= members;
     bool never_started = restored_index(read) == stats->applied_index;
-    return restored &&
-           (log->snapshot.index != stats->applied_index || (never_started && log->last_index != stats->applied_index));
+    return restored && (log->snapshot.index != stats->applied_index || (never_started && log->last_term > 1));
 }
 
 /* Compares the backend's checksum of an applied entry with the WAL. Also true if the WAL lacks that entry. */

@@ -28,9 +28,10 @@ static bool repairs(const struct start_facts *f)
     return f->settings->self_heal != SELF_HEAL_OFF;
 }
 
+/* A member without data has nothing to force. */
 static bool forces(const struct start_facts *f)
 {
-    return start_forces(f->settings, f->files.marks);
+    return start_forces(f->settings, f->files.marks) && f->files.damage != START_EMPTY;
 }
 
 static bool has_diverged(const struct start_facts *f)
@@ -383,8 +384,8 @@ static struct start_decision decide_damaged(const struct start_facts *f)
     return files->damage == START_OUTCAST ? decide_outcast(f) : get_new_id(f);
 }
 
-/* Refuses to force a new cluster while the old one has a quorum, which would be stopped and may have later writes. A
- * copy of the data that is started under other peer URLs is allowed, because it takes no member's place. */
+/* Refuses to force a new cluster while the old one has a quorum, which would be stopped and may have later writes, or
+ * while a restore expects this member. A copy of the data that is started under other peer URLs is allowed, because it takes no member's place. */
 static struct start_decision force(const struct start_facts *f)
 {
     const struct survey *survey = &f->survey;
@@ -393,7 +394,8 @@ static struct start_decision force(const struct start_facts *f)
     }
     const bool is_listed = survey->self != NULL && survey->self->id == f->files.self.node_id &&
                            survey_find(survey->self, 1, 0, &f->settings->self.peer_urls) != NULL;
-    return is_listed && survey->quorum ? refuse(START_QUORUM_RUNS, ADVICE_CORRECT) : act(START_FORCE);
+    return survey->expected || (is_listed && survey->quorum) ? refuse(START_QUORUM_RUNS, ADVICE_CORRECT)
+                                                             : act(START_FORCE);
 }
 
 /* A member that should have joined was first started with --initial-cluster-state=new. */

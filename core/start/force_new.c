@@ -10,6 +10,7 @@
 #include "base/pb/pb.h"
 #include "core/member/history_file.h"
 #include "core/start/start_impl.h"
+#include "core/takeover.h"
 #include "kv/cluster/members_json.h"
 #include "raft/codec.h"
 #include <inttypes.h>
@@ -153,6 +154,21 @@ static int append_entries(struct start *start, const struct standing *standing, 
     return error;
 }
 
+/* The command that restored the cluster has chosen its voters, and a flag that is set then is left over from before.
+ * Forcing would let a restore serve without its majority, and would remove the members that it expects. A member whose
+ * log cannot be trusted is the exception, because its advice is to use the flag. */
+bool start_force_is_waived(struct start *start)
+{
+    const struct start_files *files = &start->facts.files;
+    if (!start->settings.force_new_cluster || files->takeover.command_ms == 0 || start->wal == NULL ||
+        (files->marks & (REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED)) != 0) {
+        return false;
+    }
+    const bool is_joining = start->kv == NULL ? files->empty : kv_member(start->kv, files->self.node_id) == NULL;
+    return is_joining || takeover_describe(&files->takeover, start->kv, start->host->wall_ms(start), &start->arena)
+                             ->standing->pending;
+}
+
 /* The new cluster accepts this data as it is, so all marks are cleared except those of a rebuilt database.
  * REPAIR_MARK_FORCED is set last: until the member has run, forcing again after a crash does no harm. */
 int start_force(struct start *start)
@@ -162,6 +178,10 @@ int start_force(struct start *start)
     uint64_t last = 0;
     CHECK(start->facts.files.damage == START_INTACT && start_forces(&start->settings, start->facts.files.marks));
     int error = find_standing(start, &standing, &last);
+    /* A restored database fits only the WAL of its restore until it is claimed (wal_match_check). */
+    if (error == 0 && start->kv != NULL) {
+        error = start_claim_backend(start->kv, start->facts.files.self);
+    }
     /* A torn write would leave entries that no leader wrote, so the member must not return to its old cluster then. */
     error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_DIVERGED);
     error = error != 0 ? error : append_entries(start, &standing, last);

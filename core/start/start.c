@@ -26,6 +26,8 @@ static void explain(struct start *start)
     const char *text = start_reason_text(reason);
     if (reason == START_NO_QUORUM && facts->survey.failure != NULL) {
         start_because(start, facts->survey.failure);
+    } else if (reason == START_QUORUM_RUNS && facts->survey.expected) {
+        start_because(start, "a restored or recovered cluster is running, and expects this member to join it");
     } else if (reason == START_FOUNDED_BEFORE && facts->survey.failure != NULL) {
         start_because(start, arena_printf(&start->arena, "%s (%s)", text, facts->survey.failure));
     } else if (((reason == START_OTHER_RESTORE || reason == START_DISMISSED) &&
@@ -280,15 +282,29 @@ static void begin_run(struct start *start)
     start->why = NULL;
 }
 
-static int decide(struct start *start)
+/* The mark keeps a waived --force-new-cluster from taking effect once the restore has served. */
+static int inspect(struct start *start, bool may_write)
 {
-    if (!start->inspected) {
-        free(start->why);
-        start->why = NULL;
-        const int error = start_inspect(start);
-        if (error != 0) {
-            return error;
-        }
+    free(start->why);
+    start->why = NULL;
+    int error = start_inspect(start);
+    if (error != 0 || !start_forces(&start->settings, start->facts.files.marks) || !start_force_is_waived(start)) {
+        return error;
+    }
+    start->subject = START_OF_DIRECTORY;
+    if (may_write) {
+        error = start_set_marks(start, REPAIR_MARK_FORCED);
+    } else {
+        start->settings.force_new_cluster = false;
+    }
+    return error != 0 ? error : start_inspect(start);
+}
+
+static int decide(struct start *start, bool may_write)
+{
+    const int error = start->inspected ? 0 : inspect(start, may_write);
+    if (error != 0) {
+        return error;
     }
     start->inspected = true;
     start->decision = start_decide(&start->facts);
@@ -300,7 +316,7 @@ enum start_result start_run(struct start *start)
     begin_run(start);
     for (unsigned steps = 0;; steps++) {
         CHECK(steps < MAX_STEPS, "the start procedure repeats action %d", (int)start->decision.action);
-        int error = decide(start);
+        int error = decide(start, true);
         if (error != 0) {
             return failed(start, error);
         }
@@ -325,7 +341,7 @@ enum start_result start_preview(struct start *start)
 {
     int error;
     begin_run(start);
-    while ((error = decide(start)) == 0 && start->decision.action == START_SURVEY) {
+    while ((error = decide(start, false)) == 0 && start->decision.action == START_SURVEY) {
         start_survey(start);
     }
     return error != 0 ? failed(start, error) : start->decision.action > START_RESUME ? stop(start) : START_READY;

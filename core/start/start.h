@@ -120,6 +120,10 @@ enum start_result start_run(struct start *start);
  * in start->decision, and START_READY means that the member would take it. host->ask may be NULL. */
 enum start_result start_preview(struct start *start);
 
+/* Whether --force-new-cluster is set, but counts as having taken effect, because the member belongs to a
+ * `kedgeutl restore` or `recover` that has not served yet. Call it after the procedure has inspected the files. */
+bool start_force_is_waived(struct start *start);
+
 /* For an action of a member that is, or becomes, the only voter. Durably appends committed entries to the WAL, in place
  * of everything after `last`, and sets their index and term. Returns 0, or an error with a heap-allocated *reason. */
 int start_append(struct start *start, uint64_t last, struct raft_entry *entries, size_t count, char **reason);

@@ -157,7 +157,8 @@ static void report_decision(struct member *member, const struct start *start)
     }
 }
 
-static void check_stopped(struct member *member)
+/* Returns whether a start would waive --force-new-cluster. */
+static bool check_stopped(struct member *member)
 {
     static const struct start_host host = {
         .open_backend = open_backend, .close_backend = close_backend, .has_spare = has_spare, .wall_ms = wall_ms};
@@ -175,16 +176,21 @@ static void check_stopped(struct member *member)
         verdict_refuse(member, start, result);
     }
     report_decision(member, start);
+    start->settings.force_new_cluster = member->config->force_new_cluster;
+    return start_force_is_waived(start);
 }
 
-static void check_forcing(struct member *member)
+static void check_forcing(struct member *member, bool is_waived)
 {
     unsigned marks;
     if (!member->config->force_new_cluster || !check_member_has_log(member->config) ||
         repair_marks_read(member->repairs, &marks) != 0) {
         return;
     }
-    if ((marks & REPAIR_MARK_FORCED) != 0 && !member->config->repeat_force_new_cluster) {
+    if (is_waived) {
+        log_warn("--force-new-cluster would be ignored, because the restore has not served yet",
+                 log_str("advice", "remove it"));
+    } else if ((marks & REPAIR_MARK_FORCED) != 0 && !member->config->repeat_force_new_cluster) {
         log_warn("--force-new-cluster has taken effect already, and would be ignored", log_str("advice", "remove it"));
     } else {
         log_warn("--force-new-cluster would remove all other members from the cluster",
@@ -197,11 +203,11 @@ void check_data_dir(struct config *c)
     struct member *member = member_of(c);
     check_user(c);
     data_dir_inspect(member);
-    check_forcing(member);
     if (check_member_is_running(c)) {
+        check_forcing(member, false);
         check_running(member);
     } else {
-        check_stopped(member);
+        check_forcing(member, check_stopped(member));
     }
 }
 

@@ -174,7 +174,7 @@ int peer_client_replace(const struct config *config, struct start *start, const 
 {
     const uint64_t request_timeout_ms = 5000 + 2 * config->election_timeout_ms;
     struct ask_request request = request_to(start, peer, old_id, REPAIR_REPLACE_PATH);
-    request.body = url_list_text(&start->arena, &config->initial_advertise_peer_urls);
+    request.body = url_list_text(&start->arena, &start->settings.self.peer_urls);
     ask_peers(config, &start->arena, &request, 1, 3 * request_timeout_ms, NULL); /* two Raft proposals */
     return request.failure == NULL ? 0 : refused(start, &request, reason);
 }

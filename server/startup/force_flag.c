@@ -63,8 +63,14 @@ static void exit_if_alone(struct loop_timer *timer)
     }
 }
 
-void force_flag_ignored(struct member *member)
+void force_flag_ignored(struct member *member, bool is_waived)
 {
+    if (is_waived) {
+        log_warn("ignoring --force-new-cluster, because this member belongs to a restore that has not served yet",
+                 log_str("advice", "remove the setting; to serve without the other members, run `kedgeutl restore` "
+                                   "without --require-majority"));
+        return;
+    }
     log_warn("ignoring --force-new-cluster, because it has taken effect already", log_str("advice", advice(member)));
     if (!repair_restart_happened()) {
         member->ignored_force.fire = exit_if_alone;

@@ -7,7 +7,8 @@
 
 /* Applies --repeat-force-new-cluster. Call it before the start procedure. Exits on failure. */
 void force_flag_rearm(struct member *member);
-/* Call it if the start procedure has ignored the flag. Logs a warning, and exits later if the member finds no peer. */
-void force_flag_ignored(struct member *member);
+/* Call it if the start procedure has ignored the flag. Logs a warning, and exits later if the member finds no peer.
+ * is_waived: as start_force_is_waived. The member then keeps waiting for its peers. */
+void force_flag_ignored(struct member *member, bool is_waived);
 
 #endif

@@ -19,6 +19,7 @@
 #include "server/startup/discover.h"
 #include "server/startup/force_flag.h"
 #include "server/startup/join.h"
+#include "server/startup/own_urls.h"
 #include "server/startup/restore_hint.h"
 #include "server/startup/verdict.h"
 #include "server/storage/index_cache_file.h"
@@ -39,6 +40,7 @@ struct starting {
     struct start start;
     struct member *member;
     struct generation downloaded;
+    bool lists_self; /* the member's own data has decided the form of its peer URLs */
 };
 
 static struct starting *of_start(struct start *start)
@@ -67,7 +69,7 @@ void host_take_initial_cluster(struct config *config, struct start_settings *set
 struct start_settings host_settings(struct member *member)
 {
     struct config *config = member->config;
-    struct start_settings settings = {.self = {config->name, config->initial_advertise_peer_urls},
+    struct start_settings settings = {.self = own_urls_of_flags(config),
                                       .joins = strcmp(config->initial_cluster_state, "existing") == 0,
                                       .must_not_found = bootstrap_file_is_gone(config),
                                       .discovers = *config->discovery.srv != '\0',
@@ -116,6 +118,13 @@ static void distrust_caches(const struct member *member)
     }
 }
 
+static void take_listed_urls(struct start *start, const struct kv *kv)
+{
+    size_t count;
+    const struct kv_member *members = kv_members(kv, &count);
+    of_start(start)->lists_self = own_urls_take_listed(member_of(start)->config, members, count, &start->settings.self);
+}
+
 static int open_backend(struct start *start, bool create, struct kv **kv, char **reason)
 {
     struct member *member = member_of(start);
@@ -141,6 +150,8 @@ static int open_backend(struct start *start, bool create, struct kv **kv, char *
     }
     if (error != 0) {
         member_close_backend(member);
+    } else {
+        take_listed_urls(start, member->kv);
     }
     *kv = member->kv;
     return error;
@@ -214,7 +225,13 @@ static int place(struct start *start, struct raft_position at, char **reason)
 static void ask(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count,
                 bool patient)
 {
-    peer_client_ask(member_of(start)->config, &start->arena, asker, replies, count, patient);
+    struct config *config = member_of(start)->config;
+    const struct url_list *own = &start->settings.self.peer_urls;
+    peer_client_ask(config, &start->arena, asker, replies, count, patient);
+    if (!of_start(start)->lists_self) {
+        own_urls_take_replied(config, replies, count, &start->settings.self);
+        start->facts.files.takeover.address = takeover_address(bootstrap_url_texts(&start->arena, own), own->count);
+    }
 }
 
 static void find_peers(struct start *start)
@@ -436,9 +453,11 @@ static void warn_about_peer_urls(struct member *member)
 
 static void hand_over(struct member *member, struct start *start)
 {
+    const bool is_force_waived = start_force_is_waived(start);
     take_ids(start);
     index_cache_file_trim(member->snap_dir, member->kv);
     member->marks = start->facts.files.marks;
+    member->peer_urls = start->settings.self.peer_urls;
     member->takeover = start->facts.files.takeover;
     member->wal = start->wal;
     member->contents = start->contents;
@@ -458,7 +477,7 @@ static void hand_over(struct member *member, struct start *start)
         repair_restart_exempt_database();
     }
     if (member->config->force_new_cluster && start->forced.last_index == 0 && !start->is_new) {
-        force_flag_ignored(member);
+        force_flag_ignored(member, is_force_waived);
     }
     if (start->forced.last_index != 0 || kv_voter_count(member->kv) == 1) {
         warn_about_peer_urls(member);
@@ -505,6 +524,7 @@ bool host_can_rejoin(struct member *member)
         return false;
     }
     struct starting starting = {.member = member, .start = {.host = &host, .settings = host_settings(member)}};
+    starting.start.settings.self.peer_urls = member->peer_urls;
     const bool rejoins = start_would_rejoin(&starting.start, (struct wal_metadata){member->id, member->cluster_id},
                                             core_history(member->core), core_kv(member->core));
     if (!rejoins && starting.start.facts.surveys > 0 && !starting.start.facts.survey.quorum) {
