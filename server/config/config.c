@@ -263,6 +263,7 @@ const char *config_load_for_tool(struct config *c, int argc, char **argv, char *
     }
     error = error != NULL ? error : config_validate(c, &given, true);
     if (error == NULL) {
+        c->etcd_readable = is_read_by_etcd(c, flags_file(c, env));
         fill_defaults(c);
         error = config_parse_members(c);
     }

@@ -51,13 +51,20 @@ static int plan(struct etcd_readable_file *file)
                                                                                        : SNAPSHOT_MORE;
 }
 
+void etcd_readable_file_release(struct etcd_readable_file *file)
+{
+    if (file->held >= 0) {
+        close(file->held);
+        file->held = -1;
+    }
+}
+
 static int place(struct etcd_readable_file *file)
 {
     char *db = mem_printf("%s/db", file->config->snap_dir);
     int failed = fsync(file->next.fd) == 0 ? 0 : errno;
-    if (failed == 0 && file->held >= 0) {
-        close(file->held);
-        file->held = -1;
+    if (failed == 0) {
+        etcd_readable_file_release(file);
     }
     failed = failed != 0                                                                   ? failed
              : atomic_file_commit(-1, file->next.path, db, ATOMIC_FILE_REPLACE_LARGE) == 0 ? 0

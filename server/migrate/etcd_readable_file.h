@@ -34,5 +34,7 @@ void etcd_readable_file_begin(struct etcd_readable_file *file, struct backend_re
 int etcd_readable_file_step(struct etcd_readable_file *file);
 /* Cleans up, and removes an incomplete snapshot. Safe to call if none was started. */
 void etcd_readable_file_end(struct etcd_readable_file *file);
+/* Gives up the lock on the last snapshot. */
+void etcd_readable_file_release(struct etcd_readable_file *file);
 
 #endif

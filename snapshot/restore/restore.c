@@ -249,6 +249,11 @@ static int write_log(struct snapshot_restore *r)
     }
     const struct wal_config wal = {.fs = wal_fs_posix(), .dir = r->place.wal};
     int error = restore_log_write(&r->log, &wal, r->place.snap, source);
+    char *reason = error == 0 && r->config.finish_files != NULL ? r->config.finish_files(r->place.snap, wal.dir) : NULL;
+    if (reason != NULL) {
+        error = fail(r, ERR_IO, "%s", reason);
+        free(reason);
+    }
     return error != 0 ? error : restore_place_end(&r->place);
 }
 

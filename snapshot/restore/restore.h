@@ -89,6 +89,8 @@ struct snapshot_restore_config {
     /* If set, the directories may be in use by a stopped member. When the new data is complete, the old data moves to
      * damaged/ASIDE in each of them. */
     const char *aside;
+    /* Optional. Changes the finished files before they are put in place. Returns NULL, or a heap-allocated error. */
+    char *(*finish_files)(const char *snap_dir, const char *wal_dir);
 
     /* The simulator passes an empty backend and a WAL location, which it owns, instead of a data directory. The .snap
      * file goes into data_dir on the WAL's file system. */

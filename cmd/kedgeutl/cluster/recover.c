@@ -1,7 +1,7 @@
 /* kedgeutl recover: compares what is left of a cluster that has lost its quorum, and continues with this member's data. */
 #include "base/text/shell.h"
 #include "cmd/common/printable.h"
-#include "cmd/kedgeutl/cluster/takeover.h"
+#include "cmd/kedgeutl/cluster/takeover_report.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/destination.h"
 #include "cmd/kedgeutl/scratch.h"
@@ -22,7 +22,14 @@ const char commands_cluster_recover_about[] =
     "\n"
     "The command shows how far each member and the backups reach, and refuses if another of them has more data.\n"
     "Otherwise it makes this member the only voter, with every entry of its log. Writes that had not reached it are\n"
-    "lost. The other members join when they start, as after `kedgeutl restore`.\n"
+    "lost. The other members join when they start, unless they have a write from after this command.\n"
+    "\n"
+    "The recovery dismisses the old members. If they are only cut off, they stop when they meet this member after its\n"
+    "first write, and keep their data. To keep their side instead, stop the recovered members, and run this command\n"
+    "on an old one.\n"
+    "\n"
+    "The recovery takes effect when the member next starts, even weeks later, like a forgotten --force-new-cluster.\n"
+    "If you do not start it, run the command that this prints to undo it.\n"
     "\n"
     "The member's old data moves to the directory damaged in its data directory. The command needs free space\n"
     "for two more copies of the database.";
@@ -184,6 +191,21 @@ static const char *better_choice(const struct comparison *c)
 
 /* --- the recovery ------------------------------------------------------------------------------------------------- */
 
+/* Until its first start, the member has done nothing under its new ID, so its old files can simply return. */
+static void print_undo(const struct site *site, const struct takeover *t)
+{
+    struct arena *arena = site->arena;
+    const char *data_dir = shell_quote(arena, site->config.data_dir), *old_dir = shell_quote(arena, t->old_dir);
+    const char *old_wal = takeover_old_wal_dir(site, t), *wal_dir = shell_quote(arena, site->config.wal_dir);
+    printf("\nThis takes effect whenever %s next starts, even weeks from now, like a forgotten --force-new-cluster.\n"
+           "The old data is kept. To undo the recovery before that start, run: mv -T %s/member %s/undone",
+           site->config.name, data_dir, old_dir);
+    if (old_wal != NULL) {
+        printf(" && mv %s/*.wal %s/undone && mv %s/* %s", wal_dir, old_dir, shell_quote(arena, old_wal), wal_dir);
+    }
+    printf(" && mv %s/member %s\n", old_dir, data_dir);
+}
+
 static const char *recover(const struct comparison *c)
 {
     struct site *site = c->site;
@@ -202,8 +224,12 @@ static const char *recover(const struct comparison *c)
         fprintf(stderr, "%s\n", left_over);
     }
     if (error == NULL) {
+        printf("\n");
+        takeover_print_warnings(site, &t);
         printf("Recovered revision %" PRId64 " from the data of %s.\n", t.result.source_revision, site->config.name);
+        takeover_print_loss(site, &t, "");
         takeover_print_next_steps(site, &t);
+        print_undo(site, &t);
     }
     return error;
 }

@@ -1,6 +1,6 @@
 /* kedgeutl restore: restores a cluster from its backups, on one member's host and with that member's configuration. */
 #include "base/text/shell.h"
-#include "cmd/kedgeutl/cluster/takeover.h"
+#include "cmd/kedgeutl/cluster/takeover_report.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/identity.h"
 #include "cmd/kedgeutl/restore/restore_point.h"
@@ -46,37 +46,63 @@ static void print_better_undo(const struct site *site, const char *where, const 
            shell_quote(site->arena, where));
 }
 
-static void print_loss(const struct site *site, const char *where, const struct restore_point *past,
-                       const struct takeover *t)
+static const char *describe_own_loss(const struct site *site, const struct restore_point *past,
+                                     const struct takeover *t)
 {
     const struct old_data *old = &site->old;
     if (site->running || old->problem != NULL) {
-        return;
+        return "";
+    }
+    if (old->revision > t->result.source_revision) {
+        return arena_printf(site->arena,
+                            "This member's own data reaches at least revision %" PRId64
+                            ", and the restore leaves out the later writes.",
+                            old->revision);
     }
     /* After a crash, the last writes are only in the WAL. */
     const bool same_log = t->source.parent_lineage == old->lineage || old->lineage == 0;
-    const bool has_later_entries = same_log && past->reached.index != 0 && old->last.index > past->reached.index;
-    if (old->revision > t->result.source_revision) {
-        printf("This member's own data reaches at least revision %" PRId64
-               ", and the restore leaves out the later writes.\n",
-               old->revision);
-    } else if (has_later_entries) {
-        printf("This member's own log has %" PRIu64
-               " more entries, and the restore leaves out the later writes in them.\n",
-               old->last.index - past->reached.index);
-    } else if (t->source.dry_run) {
+    if (same_log && past->reached.index != 0 && old->last.index > past->reached.index) {
+        return arena_printf(site->arena,
+                            "This member's own log has %" PRIu64
+                            " more entries, and the restore leaves out the later writes in them.",
+                            old->last.index - past->reached.index);
+    }
+    return "";
+}
+
+static void print_undo(const struct site *site, const char *where, const struct restore_point *past,
+                       const struct takeover *t)
+{
+    if (site->old.problem != NULL) {
+        printf("\nThe old data is in %s.\n", t->old_dir);
         return;
     }
-    if (t->source.dry_run && backup_restore_goal_is_latest(past->aim)) {
-        printf("To keep them, use `kedgeutl recover` instead.\n");
-    } else if (t->old_dir != NULL) {
-        const char *wal =
-            arena_printf(site->arena, "%s%s", site->config.wal_dir, t->old_dir + strlen(site->config.data_dir));
-        printf("To undo the restore, stop all members and run: kedgeutl restore --require-majority%s %s%s%s\n",
-               site->config_flags, shell_quote(site->arena, t->old_dir),
-               *site->config.wal_dir != '\0' ? " --source-wal-dir " : "",
-               *site->config.wal_dir != '\0' ? shell_quote(site->arena, wal) : "");
-        print_better_undo(site, where, past);
+    const char *wal = takeover_old_wal_dir(site, t);
+    printf("\nThe old data is kept. To undo the restore, stop all members and run: kedgeutl restore "
+           "--require-majority%s %s%s%s\n",
+           site->config_flags, shell_quote(site->arena, t->old_dir), wal != NULL ? " --source-wal-dir " : "",
+           wal != NULL ? shell_quote(site->arena, wal) : "");
+    print_better_undo(site, where, past);
+}
+
+static void print_report(const struct site *site, const char *where, const struct restore_point *past,
+                         const struct takeover *t)
+{
+    const char *own_loss = describe_own_loss(site, past, t);
+    takeover_print_warnings(site, t);
+    printf("%s %s.\n", t->source.dry_run ? "Would restore" : "Restored",
+           restore_point_describe(site->arena, past, t->result.source_revision));
+    takeover_print_loss(site, t, own_loss);
+    if (t->source.dry_run) {
+        if (*own_loss != '\0' && backup_restore_goal_is_latest(past->aim)) {
+            printf("To keep this member's later writes, use `kedgeutl recover` instead.\n");
+        }
+        printf("Nothing was changed, because of --dry-run.\n");
+        return;
+    }
+    takeover_print_next_steps(site, t);
+    if (t->old_dir != NULL) {
+        print_undo(site, where, past, t);
     }
 }
 
@@ -126,10 +152,7 @@ static int restore_from(struct cli_call *call, struct site *site, const char *wh
         return cli_fail(CLI_ERROR, "%s%s", error,
                         t.corrupt || past->plan.lineage == NULL ? restore_point_hint(call, past) : "");
     }
-    printf("%s %s.\n", t.source.dry_run ? "Would restore" : "Restored",
-           restore_point_describe(&call->arena, past, t.result.source_revision));
-    print_loss(site, where, past, &t);
-    takeover_print_next_steps(site, &t);
+    print_report(site, where, past, &t);
     return CLI_OK;
 }
 

@@ -5,9 +5,11 @@
 #include "base/os/dir.h"
 #include "base/os/owner.h"
 #include "base/text/shell.h"
+#include "cmd/kedgeutl/data.h"
 #include "core/start/peer_urls.h"
 #include "server/repair/peer_client.h"
 #include "server/startup/host.h"
+#include "server/startup/own_urls.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -109,6 +111,14 @@ void site_close(struct site *site)
     config_free(&site->config);
 }
 
+/* A flag or a systemd drop-in may set etcd-readable where this command cannot see it. The old data shows it then. */
+bool site_is_etcd_readable(const struct site *site)
+{
+    const char *db = arena_printf(site->arena, "%s/member/snap/db", site->config.data_dir);
+    return site->config.etcd_readable ||
+           (strcmp(site->config.etcd_readable_when, "auto") == 0 && strcmp(data_own_backend(site->arena, db), db) != 0);
+}
+
 const char *site_open_backups(const struct site *site, struct destination *out)
 {
     fprintf(stderr, "Listing the backups in backup-dir...\n");
@@ -121,7 +131,8 @@ bool site_is_in_backup(const struct site *site, const struct backup_manifest *ba
 {
     struct url_list urls;
     return backup != NULL && url_list_parse(site->arena, backup->peer_urls, &urls) == NULL &&
-           url_list_has(&urls, site->config.initial_advertise_peer_urls.items[0].text);
+           (url_list_has(&urls, site->settings.self.peer_urls.items[0].text) ||
+            url_list_has(&urls, site->config.initial_advertise_peer_urls.items[0].text));
 }
 
 /* initial-cluster may name none of today's members, and a restore next to a healthy cluster is useless. Other clusters
@@ -154,6 +165,9 @@ static void ask_all(struct site *site, struct peer_urls *urls)
                 (struct survey_reply){.url = arena_printf(site->arena, "%s", urls->items[found->reply_count])};
         }
         peer_client_ask(&site->config, site->arena, &asker, &found->replies[first], found->reply_count - first, false);
+        if (site->old.member_count == 0) {
+            own_urls_take_replied(&site->config, found->replies, found->reply_count, &site->settings.self);
+        }
         for (size_t i = first; i < found->reply_count; i++) {
             if (survey_follows(&site->settings, &asker, &found->replies[i])) {
                 peer_urls_add_members(urls, found->replies[i].members, found->replies[i].member_count);
@@ -168,7 +182,8 @@ void site_survey(struct site *site)
     struct config *config = &site->config;
     const struct old_data *old = &site->old;
     struct peer_urls urls = {0};
-    site->settings = (struct start_settings){.self = {config->name, config->initial_advertise_peer_urls}};
+    site->settings = (struct start_settings){.self = own_urls_of_flags(config)};
+    (void)own_urls_take_listed(config, old->members, old->member_count, &site->settings.self);
     host_take_initial_cluster(config, &site->settings);
     site->found = (struct takeover_site){.settings = &site->settings,
                                          .old_members = old->members,

@@ -33,6 +33,8 @@ struct site {
  * site_close. Returns NULL or the error. Call site_close in either case. */
 const char *site_open(struct site *site, struct cli_call *call, bool only_look);
 void site_close(struct site *site);
+/* Whether etcd must be able to open the member's data directory. */
+bool site_is_etcd_readable(const struct site *site);
 /* destination_open for the member's backup-dir. It says what it waits for, because the destination may hang. */
 const char *site_open_backups(const struct site *site, struct destination *out);
 

@@ -293,8 +293,10 @@ static void warn_of_unknowns(const struct site *site)
                 printable(site->arena, data_dir));
     }
     if (member_files_find(site->arena, data_dir, "", &files) && data_is_bbolt(files.db)) {
-        fprintf(stderr, "Warning: this member last ran etcd, which cannot read the result. Switch all members to kedge "
-                        "before you start them.\n");
+        fprintf(
+            stderr,
+            "Warning: this member last ran etcd, which cannot %s. Switch all members to kedge before you start them.\n",
+            site->config.etcd_readable ? "make the others join" : "read the result");
     }
 }
 

@@ -6,6 +6,7 @@
 #include "base/text/shell.h"
 #include "cmd/common/output/progress.h"
 #include "cmd/common/printable.h"
+#include "cmd/kedgeutl/restore/restore_readable.h"
 #include "raft/ids.h"
 #include "server/startup/bootstrap.h"
 #include "snapshot/backup/backup_choose.h"
@@ -19,7 +20,7 @@
 
 #define STEP_ROWS 100000
 
-static const char *append_name(const struct site *site, const char *list, const char *name)
+const char *takeover_append_name(const struct site *site, const char *list, const char *name)
 {
     return arena_printf(site->arena, "%s%s%s", list, *list == '\0' ? "" : ", ", printable(site->arena, name));
 }
@@ -45,7 +46,7 @@ const char *takeover_obstacle(const struct site *site)
     const char *names = "";
     for (const struct survey_peer *peer = found->survey.peers;
          peer != NULL && peer < found->survey.peers + found->survey.peer_count; peer++) {
-        names = peer->kind != SURVEY_SILENT ? append_name(site, names, peer->member->name) : names;
+        names = peer->kind != SURVEY_SILENT ? takeover_append_name(site, names, peer->member->name) : names;
     }
     const enum takeover_obstacle obstacle = takeover_find_obstacle(found);
     switch (obstacle) {
@@ -91,7 +92,7 @@ const char *takeover_obstacle(const struct site *site)
 
 static void choose_members(const struct site *site, struct takeover *t, struct snapshot_restore_config *config)
 {
-    const struct url_list *own_urls = &site->config.initial_advertise_peer_urls;
+    const struct url_list *own_urls = &site->settings.self.peer_urls;
     size_t count;
     const struct kv_member *others = takeover_other_members(&site->found, &count, site->arena);
     struct snapshot_restore_member *members = arena_alloc(site->arena, (count + 1) * sizeof *members);
@@ -102,11 +103,22 @@ static void choose_members(const struct site *site, struct takeover *t, struct s
     t->left_out = "";
     for (const struct kv_member *member = others; member < others + count; member++) {
         if (member->learner) {
-            t->left_out = append_name(site, t->left_out, member->peer_urls[0]);
+            t->left_out = takeover_append_name(site, t->left_out, member->peer_urls[0]);
         } else {
             members[config->member_count++] = (struct snapshot_restore_member){
                 member->name, (const char *const *)member->peer_urls, member->peer_url_count};
         }
+    }
+}
+
+/* RKE2 starts no member whose directory its own etcd refuses, and etcd refuses more than one learner. RKE2 adds the other
+ * servers itself, as after its own cluster reset. */
+static void leave_out_learners(const struct site *site, struct takeover *t, struct snapshot_restore_config *config)
+{
+    const bool is_rke2 = site->config.etcd_readable && strcmp(site->config.etcd_readable_when, "auto") == 0;
+    if (is_rke2 && !t->requires_majority && config->member_count - 1 > TAKEOVER_ETCD_LEARNERS) {
+        config->member_count = 1;
+        t->leaves_others_to_rke2 = true;
     }
 }
 
@@ -237,16 +249,38 @@ static const char *restore(struct site *site, struct takeover *t, const struct s
     for (size_t i = 0; i < t->result.member_count; i++) {
         const struct snapshot_restore_member *member = &t->result.members[i];
         if (strcmp(member->name, config->name) != 0) {
-            t->others = append_name(site, t->others, member->name);
-            t->other_urls = append_name(site, t->other_urls, member->peer_urls[0]);
+            t->others = takeover_append_name(site, t->others, member->name);
+            t->other_urls = takeover_append_name(site, t->other_urls, member->peer_urls[0]);
         }
     }
     snapshot_restore_free(restore);
     return error;
 }
 
+/* Members that run without --name are all named "default". A namesake would be left out, and could serve beside this one. */
+static const char *check_namesakes(const struct site *site)
+{
+    const struct takeover_site *found = &site->found;
+    size_t count = 0;
+    for (size_t i = 0; i < found->member_count; i++) {
+        count += takeover_site_is_self(found, &found->members[i]);
+    }
+    if (count < 2) {
+        return NULL;
+    }
+    return arena_printf(site->arena,
+                        "%zu members have this member's name or peer URL, so the restore could not wait for them, and "
+                        "nothing was changed. Move this member's data aside, give every member a name of its own, and "
+                        "list them all in initial-cluster",
+                        count);
+}
+
 const char *takeover_run(struct site *site, struct takeover *t)
 {
+    const char *objection = t->requires_majority ? check_namesakes(site) : NULL;
+    if (objection != NULL) {
+        return objection;
+    }
     struct snapshot_restore_config config = t->source;
     const struct snapshot_takeover takeover = {
         .cluster_id = choose_cluster_id(site, t),
@@ -268,9 +302,11 @@ const char *takeover_run(struct site *site, struct takeover *t)
     config.data_dir = site->config.data_dir;
     config.wal_dir = *site->config.wal_dir != '\0' ? site->config.wal_dir : NULL;
     config.aside = choose_aside(site);
+    config.finish_files = site_is_etcd_readable(site) ? restore_readable_finish : NULL;
     config.name = site->config.name;
     config.token = arena_printf(site->arena, "%016" PRIx64, random_entropy()); /* so that no member ID is used twice */
     choose_members(site, t, &config);
+    leave_out_learners(site, t, &config);
     const char *error = restore(site, t, &config), *old_dir = aside_path(site, config.aside);
     t->old_dir = access(old_dir, F_OK) == 0 ? old_dir : NULL;
     return error == NULL || t->old_dir == NULL
@@ -278,86 +314,9 @@ const char *takeover_run(struct site *site, struct takeover *t)
                : arena_printf(site->arena, "%s. The old data has moved to %s", error, old_dir);
 }
 
-/* --- the report --------------------------------------------------------------------------------------------------- */
-
-static void print_dropped_writes(const struct site *site, const struct takeover *t)
+const char *takeover_old_wal_dir(const struct site *site, const struct takeover *t)
 {
-    const struct takeover_site *found = &site->found;
-    printf("This %s the writes that revision %" PRId64
-           " lacks, up to %s. A member that accepts a write after that time keeps its data.\n",
-           t->source.dry_run ? "would drop" : "drops", t->result.source_revision,
-           backup_time_text(site->arena, site->command_ms / 1000));
-    for (const struct kv_member *member = found->members; member < found->members + found->member_count; member++) {
-        const struct survey_reply *reply = takeover_site_reply(found, member);
-        if (!site->running && reply != NULL && reply->failure == NULL &&
-            reply->status.revision > t->result.source_revision) {
-            printf("%s is running, and has later writes, up to revision %" PRId64
-                   ". The restore drops them too. To keep them, do not start %s, and run "
-                   "`kedgeutl recover` on that member's host.\n",
-                   printable(site->arena, member->name), reply->status.revision, site->config.name);
-        }
-    }
-}
-
-/* A host that is lost is silent too, so this is no reason to refuse. */
-static void print_assumption(const struct site *site)
-{
-    const struct takeover_site *found = &site->found;
-    const char *silent = "", *timed_out = "";
-    size_t timeouts = 0;
-    for (const struct kv_member *member = found->members; member < found->members + found->member_count; member++) {
-        const struct survey_reply *reply = takeover_site_reply(found, member);
-        if (reply != NULL && reply->failure != NULL && !member->learner && !takeover_site_is_self(found, member)) {
-            silent = append_name(site, silent, member->name);
-            timed_out = reply->timed_out ? append_name(site, timed_out, member->name) : timed_out;
-            timeouts += reply->timed_out;
-        }
-    }
-    if (timeouts > found->member_count / 2) {
-        printf("Warning: connections to %s timed out, so they may be only paused or cut off.\n", timed_out);
-    }
-    if (*silent != '\0') {
-        printf("This assumes that the members that do not respond are down (%s). If they have a quorum, the cluster "
-               "splits, and you must choose a side.\n",
-               silent);
-    }
-}
-
-void takeover_print_next_steps(const struct site *site, const struct takeover *t)
-{
-    const bool is_dry = t->source.dry_run;
-    print_dropped_writes(site, t);
-    printf("Revisions %s at %" PRId64 ", so that clients list everything again.\n",
-           is_dry ? "would continue" : "continue", t->result.revision);
-    if (is_dry) {
-        printf("Nothing was changed, because of --dry-run.\n");
-        return;
-    }
-    if (t->old_dir != NULL) {
-        printf("The old data is in %s.\n", t->old_dir);
-    }
-    if (t->requires_majority && t->result.member_count > 1) {
-        printf("Next, start %s. It serves once %zu of the %zu members run.\n", site->config.name,
-               t->result.member_count / 2 + 1, t->result.member_count);
-    } else {
-        print_assumption(site);
-        printf("Next, start %s. It serves at once.\n", site->config.name);
-    }
-    if (*t->others != '\0') {
-        printf("Then start %s, without running this command there. Each sets its old data aside, and joins.\n"
-               "They are expected at %s.\n"
-               "Once the cluster serves, use `kedgectl member update` for one that has moved, and `kedgectl member "
-               "remove` for one that "
-               "will not return.\n",
-               t->others, t->other_urls);
-    }
-    if (*t->left_out != '\0') {
-        printf("Left out, because it had not finished joining: %s. Run `kedgectl member add` for it again.\n",
-               t->left_out);
-    }
-    if (site->found.members_from_flags && t->result.member_count == site->found.member_count) {
-        printf("The members are those of initial-cluster, because the old data does not list them. If that list is "
-               "outdated, correct it, move the new data directory aside, and repeat this command. A wrong list can "
-               "leave two clusters that both serve.\n");
-    }
+    const char *path =
+        arena_printf(site->arena, "%s%s", site->config.wal_dir, t->old_dir + strlen(site->config.data_dir));
+    return *site->config.wal_dir != '\0' && access(path, F_OK) == 0 ? path : NULL;
 }

@@ -6,6 +6,8 @@
 #include "snapshot/backup/backup_catalog.h"
 #include "snapshot/restore/restore.h"
 
+#define TAKEOVER_ETCD_LEARNERS 1 /* etcd's default for --max-learners; it does not start with more in its data */
+
 struct takeover {
     /* Set by the caller. */
     struct snapshot_restore_config source; /* only the fields that describe the input, parent_lineage and dry_run */
@@ -25,7 +27,8 @@ struct takeover {
     const char *old_dir; /* where the old data is now; NULL if there was none */
     const char *others;  /* the names of the members that must join; "" if there are none */
     const char *other_urls;
-    const char *left_out; /* the peer URLs of the members that had not finished joining; "" if there are none */
+    const char *left_out;       /* the peer URLs of the members that had not finished joining; "" if there are none */
+    bool leaves_others_to_rke2; /* the result has no other member */
 };
 
 /* NULL, or why the members that responded to the last survey forbid a takeover. */
@@ -36,7 +39,9 @@ const char *takeover_interruption(const struct site *site);
 void takeover_note_backups(const struct site *site, struct takeover *takeover, const struct backup_catalog *catalog);
 /* Returns NULL or the error. */
 const char *takeover_run(struct site *site, struct takeover *takeover);
-/* Prints where the old data is, and what the operator does next. */
-void takeover_print_next_steps(const struct site *site, const struct takeover *takeover);
+/* Where the old WAL is after takeover_run, if the member has a separate WAL directory. Otherwise NULL. */
+const char *takeover_old_wal_dir(const struct site *site, const struct takeover *takeover);
+/* Appends a printable name to a comma-separated list. */
+const char *takeover_append_name(const struct site *site, const char *list, const char *name);
 
 #endif

@@ -10,6 +10,7 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/identity.h"
+#include "cmd/kedgeutl/restore/restore_readable.h"
 #include "cmd/kedgeutl/restore/restore_report.h"
 #include "server/config/config.h"
 #include <inttypes.h>
@@ -39,6 +40,8 @@ const struct cli_flag commands_restore_flags[] = {
     IDENTITY_FLAG,
     {"dry-run", 0, CLI_BOOL, "false", NULL, false, "read and verify everything, but create nothing"},
     {"disable-auth", 0, CLI_BOOL, "false", NULL, false, "disable authentication if the snapshot has it enabled"},
+    {"etcd-readable", 0, CLI_BOOL, "false", NULL, false,
+     "create a directory that etcd can start from too, as RKE2 requires"},
     {"initial-memory-map-size", 0, CLI_UINT64, "10737418240", NULL, false,
      "accepted for compatibility with etcdutl; ignored"},
     {0},
@@ -363,6 +366,7 @@ static int restore_with(struct cli_call *call, struct config *c, uint64_t bump)
         }
         config.data_dir = *data_dir != '\0' ? data_dir : arena_printf(&call->arena, "%s.etcd", c->name);
         config.wal_dir = *wal_dir != '\0' ? wal_dir : NULL;
+        config.finish_files = cli_bool(call, "etcd-readable") ? restore_readable_finish : NULL;
         config.name = c->name;
         config.members = members_of(c);
         config.member_count = c->initial_member_count;

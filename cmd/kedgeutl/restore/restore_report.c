@@ -43,7 +43,7 @@ static void append_given_flags(struct buffer *out, struct cli_call *call)
 {
     static const char *const texts[] = {"identity", "source-wal-dir",  "data-dir",
                                         "wal-dir",  "initial-cluster", "initial-cluster-token"};
-    static const char *const switches[] = {"skip-hash-check", "disable-auth"};
+    static const char *const switches[] = {"skip-hash-check", "disable-auth", "etcd-readable"};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         if (cli_given(call, texts[i])) {
             append_flag(out, texts[i], cli_string(call, texts[i]));

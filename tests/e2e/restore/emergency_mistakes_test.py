@@ -66,7 +66,7 @@ def test_a_restore_warns_of_members_that_are_only_paused(cluster, m1, m2, m3):
     check(re.search("connections to m[23], m[23] timed out", said), said)
     m3.kill()
     said = done(m1, "recover", "--force")
-    check("timed out" not in said.partition("Recovered")[2], said)
+    check("timed out" not in said.partition("\n\n")[2], said)
     m2.kill()
 
 
