@@ -165,8 +165,9 @@ bool start_force_is_waived(struct start *start)
         return false;
     }
     const bool is_joining = start->kv == NULL ? files->empty : kv_member(start->kv, files->self.node_id) == NULL;
-    return is_joining || takeover_describe(&files->takeover, start->kv, start->host->wall_ms(start), &start->arena)
-                             ->standing->pending;
+    const Kedgepb__History *own = takeover_describe(&files->takeover, start->kv, files->self.node_id,
+                                                    files->self.cluster_id, start->host->wall_ms(start), &start->arena);
+    return is_joining || own->standing->pending;
 }
 
 /* The new cluster accepts this data as it is, so all marks are cleared except those of a rebuilt database.

@@ -178,6 +178,13 @@ static const char *better_choice(const struct comparison *c)
     if (choice.kind == RECOVER_NOT_NEEDED && c->site->running) {
         return "a majority of the members is running, so no recovery is needed. See `kedgectl status`";
     }
+    if (choice.kind == RECOVER_SUPERSEDED && site_is_dismissed(c->site)) {
+        return arena_printf(
+            arena,
+            "a recovery has dismissed this member, and the backups have that cluster's writes (lineage %" PRIx64
+            "). To keep those, start its members, or run " RESTORE " --lineage %" PRIx64 "`",
+            c->successor, c->successor);
+    }
     if (choice.kind == RECOVER_SUPERSEDED) {
         return arena_printf(
             arena,
@@ -242,6 +249,9 @@ static const char *decide(struct cli_call *call, const struct comparison *c)
     if (obstacle != NULL) {
         return obstacle;
     }
+    if (site->running && site->found.last.index == 0 && site_is_dismissed(site)) {
+        return "a recovery has dismissed this member, and it waits. Stop it, and repeat this command";
+    }
     if (site->found.last.index == 0) {
         return better != NULL
                    ? better
@@ -251,6 +261,9 @@ static const char *decide(struct cli_call *call, const struct comparison *c)
         return arena_printf(site->arena, "%s. Nothing was changed; --force uses this member's data anyway", better);
     }
     if (cli_bool(call, "dry-run")) {
+        if (site_is_dismissed(site)) {
+            printf("Warning: a recovery has dismissed this member. Recovering here drops that cluster's writes.\n");
+        }
         printf("%s A member that does not respond may have later writes, so start it if you can.\n"
                "Otherwise %srun this command without --dry-run.\n",
                better == NULL ? "This member has the most data." : "--force selects this member.",

@@ -127,6 +127,11 @@ const char *site_open_backups(const struct site *site, struct destination *out)
 
 /* --- the members -------------------------------------------------------------------------------------------------- */
 
+bool site_is_dismissed(const struct site *site)
+{
+    return (site->found.marks & REPAIR_MARK_DISMISSED) != 0;
+}
+
 bool site_is_in_backup(const struct site *site, const struct backup_manifest *backup)
 {
     struct url_list urls;

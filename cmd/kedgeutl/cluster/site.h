@@ -41,6 +41,8 @@ const char *site_open_backups(const struct site *site, struct destination *out);
 /* Asks every member that the configuration, the old data or another member names. Without old data, it also asks
  * those in the backups. It gives a leader that has just lost its quorum the time to step down. */
 void site_survey(struct site *site);
+/* After site_survey: whether a recovery on another host has dismissed this member. */
+bool site_is_dismissed(const struct site *site);
 /* Whether the backup, which may be NULL, lists this member's peer URL. */
 bool site_is_in_backup(const struct site *site, const struct backup_manifest *backup);
 

@@ -49,6 +49,14 @@ const char *takeover_obstacle(const struct site *site)
         names = peer->kind != SURVEY_SILENT ? takeover_append_name(site, names, peer->member->name) : names;
     }
     const enum takeover_obstacle obstacle = takeover_find_obstacle(found);
+    if (site_is_dismissed(site) && obstacle != OBSTACLE_NONE && obstacle != OBSTACLE_HIDDEN_QUORUM) {
+        return arena_printf(
+            site->arena,
+            "a recovery has dismissed this member, and a cluster is running on %s, so nothing was changed. "
+            "To give up that cluster's writes and keep this member's, stop all its members, and repeat this "
+            "command. To keep that cluster's writes, start this member, and follow the advice in its log",
+            found->stranger_url != NULL ? printable(site->arena, found->stranger_url) : names);
+    }
     switch (obstacle) {
     case OBSTACLE_NONE:
         return NULL;

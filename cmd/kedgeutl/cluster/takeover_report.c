@@ -57,11 +57,14 @@ static void warn_of_silent_members(const struct site *site, const struct takeove
     if (timeouts > found->member_count / 2) {
         warn(count, "connections to %s timed out, so they may be only paused or cut off.", timed_out);
     }
+    /* Recoveries do not dismiss each other. */
+    const char *outcome =
+        t->dismisses && !site_is_dismissed(site)
+            ? "they stop when they meet this member after its first write, and their later writes stay on their disks"
+            : "both sides can accept writes, and you must choose a side";
     if (*silent != '\0') {
-        warn(count, "no response from %s. This assumes that they are down. If they are only cut off, %s.", silent,
-             t->dismisses ? "they stop when they meet this member after its first write, and clients lose sight of "
-                            "their later writes"
-                          : "both sides can accept writes, and you must choose a side");
+        warn(count, "%s did not respond. This assumes that such members are down. If they are only cut off, %s.",
+             silent, outcome);
     }
 }
 
@@ -115,6 +118,12 @@ static void warn_of_members(const struct site *site, const struct takeover *t, s
 void takeover_print_warnings(const struct site *site, const struct takeover *t)
 {
     size_t count = 0;
+    if (site_is_dismissed(site)) {
+        warn(&count,
+             "a recovery had dismissed this member, and the result lacks that cluster's writes. Keep its members "
+             "stopped until %s runs, or they may serve again.",
+             site->config.name);
+    }
     warn_of_later_writes(site, t, &count);
     if (!t->source.dry_run && !waits_for_majority(t)) {
         warn_of_silent_members(site, t, &count);

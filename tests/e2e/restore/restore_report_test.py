@@ -8,7 +8,7 @@ import pytest
 
 from harness.cluster import Cluster, put
 from harness.programs import KEDGEUTL, run, said
-from harness.subjects.restore import FAST, MAJORITY, check_result
+from harness.subjects.restore import FAST, MAJORITY, check_result, wait_logged
 from harness.tally import check, check_equal, wait_for
 
 pytestmark = pytest.mark.slow("each case starts a cluster")
@@ -63,6 +63,28 @@ def test_the_printed_command_undoes_a_recovery_that_has_not_started(wal_dir):
     cluster.start(first, cluster.members[1])
     check_equal("the members", said(first, "member", "list"), cluster.listed)
     check_equal("the revision of the next write", put(first, b"c"), 4)
+
+
+def test_recover_on_a_dismissed_member_keeps_its_side_once_the_recovered_member_has_stopped():
+    cluster = stopped_cluster()
+    first, second, third = cluster.members
+    check_result(run(KEDGEUTL, "recover", first.config_flag()), 0)
+    cluster.start(second, third)
+    put(second, b"old")
+    second.stop()
+    third.stop()
+    put(first.start(), b"new")
+    second.begin()
+    wait_logged(second, "has dismissed this member")
+    wait_for("the refusal", lambda: "and it waits. Stop it" in run(KEDGEUTL, "recover", "--dry-run", second.config_flag()).errors)
+    second.stop()
+    check_result(run(KEDGEUTL, "recover", "--force", second.config_flag()), 1, "a cluster is running on m1", "stop all its members")
+    first.stop()
+    out = check_result(run(KEDGEUTL, "recover", second.config_flag()), 0, "Warning: a recovery had dismissed this member").out
+    check("they stop" not in out, out)
+    second.start()
+    for member in cluster.start(first, third).members:
+        check_equal(f"the keys of {member.name}", said(member, "get", "", "--prefix", "--keys-only").split(), ["a", "b", "old"])
 
 
 def test_settings_without_a_name_get_a_warning_and_still_work():
