@@ -31,6 +31,7 @@ struct member_view {
     /* Set by the rules, so that later rules do not report the effects of a known cause. */
     bool explained; /* a finding says why it is absent, lags or has no leader */
     bool has_invalid_peer_certificate;
+    bool has_other_history; /* its host holds writes that the cluster lacks */
 };
 
 struct cluster_view {

@@ -39,7 +39,8 @@ struct diagnosis diagnose(struct arena *arena, const struct diagnosis_member *me
 /* The severity of the most severe finding that names the member. */
 Kedgepb__Severity diagnosis_member_severity(const struct diagnosis *diagnosis, uint64_t id);
 
-/* Open if there is a leader, every member responds and has caught up, and no finding is critical. */
+/* Open if there is a leader, every member responds and has caught up, and no finding is critical. A finding
+ * about the data of removed members does not count. */
 struct gate gate_ready(struct arena *arena, const struct diagnosis_member *members, size_t count);
 
 struct gate_entry {

@@ -1,6 +1,7 @@
 /* The gates for rolling restarts. Whatever is unknown about a member counts against it. */
 #include "core/health/cluster_view.h"
 
+#include "core/health/finding_kinds.h"
 #include "kv/rpc.pb-c.h"
 #include <inttypes.h>
 
@@ -28,12 +29,22 @@ static const char *why_not_caught_up(const struct cluster_view *view, const stru
     return NULL;
 }
 
+/* The data on a removed member's host has no bearing on a restart, and is reported for minutes after it is gone. */
+static bool closes_gate(const Kedgepb__Finding *finding)
+{
+    const bool is_about_removed =
+        finding->n_members == 0 && strcmp(finding->kind, finding_kinds[FINDING_HISTORY_CONFLICT].name) == 0;
+    return finding->severity == KEDGEPB__SEVERITY__CRITICAL && !is_about_removed;
+}
+
 struct gate gate_ready(struct arena *arena, const struct diagnosis_member *members, size_t count)
 {
     const struct diagnosis diagnosis = diagnose(arena, members, count);
     const struct cluster_view view = view_of(arena, members, count);
-    if (diagnosis.severity == KEDGEPB__SEVERITY__CRITICAL) {
-        return (struct gate){.reason = diagnosis.sentence};
+    for (size_t i = 0; i < diagnosis.finding_count; i++) {
+        if (closes_gate(diagnosis.findings[i])) {
+            return (struct gate){.reason = diagnosis.findings[i]->sentence};
+        }
     }
     if (view.leader == 0) {
         return (struct gate){.reason = "There is no leader."};

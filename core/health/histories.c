@@ -280,6 +280,40 @@ static const char *force_flag(const struct choice *choice, size_t replaced)
     return "";
 }
 
+static bool is_expected(const struct choice *choice, size_t i)
+{
+    return takeover_place(choice->kept->members[0], choice->others[i]) == KEDGEPB__STANDING__PLACE__EXPECTED;
+}
+
+/* An emptied member does not join a restore while a member with later writes runs, so all must stop first. */
+static bool expects_any(const struct choice *choice)
+{
+    for (size_t i = 0; i < choice->foreign_count; i++) {
+        if (is_expected(choice, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *step_for(const struct choice *choice, size_t i, bool is_stopped)
+{
+    struct arena *arena = choice->arena;
+    const Kedgepb__History *member = choice->others[i];
+    const char *name = word(arena, member->name), *stop = is_stopped ? "" : arena_printf(arena, "stop %s, ", name);
+    if (is_expected(choice, i)) {
+        return arena_printf(arena, "move the data directory of %s aside, and start it" WITH_PEERS, name);
+    }
+    if (!lists(choice->kept, member->name)) {
+        return arena_printf(arena, "%s%s", stop, add_again(choice, member));
+    }
+    /* `member replace` refuses to replace a member that serves. */
+    return arena_printf(arena,
+                        "%srun `%s member replace %s%s`, and restart %s if it is not running, so that it moves its "
+                        "data to damaged/ and joins",
+                        member->has_leader ? stop : "", kedgectl(choice), name, force_flag(choice, i), name);
+}
+
 static const char *steps_with_quorum(const struct choice *choice)
 {
     struct arena *arena = choice->arena;
@@ -287,21 +321,14 @@ static const char *steps_with_quorum(const struct choice *choice)
     const char *text = kept->voters == 1 && *kept->unlisted_peer_urls != '\0'
                            ? arena_printf(arena, "run `%s`; ", histories_update_command(arena, kept))
                            : "";
+    const char *before = "";
+    if (expects_any(choice)) {
+        text = arena_printf(arena, "%sstop %s", text, names(arena, choice->others, choice->foreign_count));
+        before = "; ";
+    }
     for (size_t i = 0; i < choice->foreign_count; i++) {
-        const char *name = word(arena, choice->others[i]->name);
-        /* `member replace` refuses to replace a member that serves. */
-        const char *stop = choice->others[i]->has_leader ? arena_printf(arena, "stop %s, ", name) : "";
-        const bool is_expected =
-            takeover_place(choice->kept->members[0], choice->others[i]) == KEDGEPB__STANDING__PLACE__EXPECTED;
-        const char *step =
-            is_expected ? arena_printf(arena, "stop %s, move its data directory aside, and start it" WITH_PEERS, name)
-            : lists(choice->kept, choice->others[i]->name)
-                ? arena_printf(arena,
-                               "%srun `%s member replace %s%s`, and restart %s if it is not running, so that it "
-                               "moves its data to damaged/ and joins",
-                               stop, kedgectl(choice), name, force_flag(choice, i), name)
-                : arena_printf(arena, "stop %s, %s", name, add_again(choice, choice->others[i]));
-        text = arena_printf(arena, "%s%s%s", text, i == 0 ? "" : "; ", step);
+        text = arena_printf(arena, "%s%s%s", text, before, step_for(choice, i, expects_any(choice)));
+        before = "; ";
     }
     return text;
 }

@@ -39,6 +39,7 @@ void mark_explained(struct member_set members);
 /* The rules, in the order in which they run. A rule may use the findings of earlier ones. */
 void check_files(struct report *report);
 void check_histories(struct report *report);
+void check_holders(struct report *report); /* a part of check_histories */
 void check_certificates(struct report *report);
 void check_connectivity(struct report *report); /* sets view->leader to 0 if the leader has lost its quorum */
 void check_peer_urls(struct report *report);

@@ -57,9 +57,15 @@ static bool is_joining(const struct cluster_view *view, const struct member_view
            (member->never_started || (member->learner && member->vitals->applied == 0));
 }
 
+/* A member of another history can refuse the stream in the same way. */
+static bool is_really_joining(const struct cluster_view *view, const struct member_view *member)
+{
+    return is_joining(view, member) && !member->has_other_history;
+}
+
 static bool is_unreachable(const struct cluster_view *view, const struct member_view *member)
 {
-    return member->presence == PRESENCE_RUNNING && member->client_error == NULL &&
+    return member->presence == PRESENCE_RUNNING && member->client_error == NULL && !member->has_other_history &&
            !(member->never_started && is_joining(view, member));
 }
 
@@ -309,7 +315,7 @@ static void check_links(struct report *report, struct broken_links *broken)
         report_transition(report, view_printf(view, "%s %s starting.", view_names(view, broken->connecting),
                                               is_or_are(broken->connecting)));
     }
-    struct member_set members = view_select(view, is_joining);
+    struct member_set members = view_select(view, is_really_joining);
     if (members.count > 0) {
         report_transition(
             report, view_printf(view, "%s %s joining the cluster.", view_names(view, members), is_or_are(members)));

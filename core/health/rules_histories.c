@@ -34,45 +34,23 @@ static void check_waiting_restore(struct report *report)
     }
 }
 
-static const Kedgepb__Link *restored_link(const struct cluster_view *view, const struct member_view *member)
+static bool was_restored(const struct cluster_view *view, const struct member_view *member)
 {
     view_each(peer, view)
     {
         const Kedgepb__Link *link = view_link(peer, member);
-        if (link != NULL && link->restored && view->leader != 0) {
-            return link;
+        if (link != NULL && link->restored) {
+            return view->leader != 0 && !member->explained;
         }
     }
-    return NULL;
-}
-
-static bool was_restored(const struct cluster_view *view, const struct member_view *member)
-{
-    return restored_link(view, member) != NULL;
-}
-
-static bool has_restored_writes(const struct cluster_view *view, const struct member_view *member)
-{
-    const Kedgepb__Link *link = restored_link(view, member);
-    return link != NULL && link->restored_writes;
+    return false;
 }
 
 static void check_overtaken_restore(struct report *report)
 {
     const struct cluster_view *view = report->view;
-    const struct member_set members = view_select(view, was_restored), writers = view_select(view, has_restored_writes);
-    if (writers.count > 0) {
-        mark_explained(writers);
-        report_finding(
-            report, FINDING_HISTORY_CONFLICT, writers,
-            view_printf(view, "The cluster serves without the writes that %s accepted after a restore or recovery.",
-                        view_names(view, writers)),
-            view_printf(view,
-                        "stop your clients, and choose a side. To keep those writes and lose any that only the others "
-                        "have, stop all members, and run the command in that member's log. To lose those writes, run "
-                        "`kedgectl member replace %s`, and start it",
-                        shell_quote(view->arena, writers.members[0]->name)));
-    } else if (members.count > 0) {
+    const struct member_set members = view_select(view, was_restored);
+    if (members.count > 0) {
         mark_explained(members);
         report_finding(
             report, FINDING_RESTORE_OVERTAKEN, members,
@@ -122,12 +100,25 @@ static void check_voters(struct report *report)
     }
 }
 
+/* A restore gives every host a new member ID, and keeps its name. */
+static struct member_view *member_named(const struct cluster_view *view, const char *name)
+{
+    view_each(member, view)
+    {
+        if (member->presence != PRESENCE_RESPONDING && strcmp(member->name, name) == 0) {
+            return member;
+        }
+    }
+    return NULL;
+}
+
 void check_histories(struct report *report)
 {
     const struct cluster_view *view = report->view;
     const struct histories histories = collect(view);
     if (histories.count < 2) {
         check_waiting_restore(report);
+        check_holders(report);
         check_overtaken_restore(report);
         check_voters(report);
         return;
@@ -136,6 +127,7 @@ void check_histories(struct report *report)
     for (const struct history_side *side = histories.sides; side < histories.sides + histories.count; side++) {
         for (size_t i = 0; i < side->count; i++) {
             struct member_view *member = view_member(view, side->members[i]->member_id);
+            member = member != NULL ? member : member_named(view, side->members[i]->name);
             if (member != NULL) {
                 member_set_add(&members, member);
             }
@@ -144,4 +136,5 @@ void check_histories(struct report *report)
     mark_explained(members);
     report_finding(report, FINDING_HISTORY_CONFLICT, members, histories_describe(view->arena, histories),
                    histories_advice(view->arena, histories));
+    check_holders(report);
 }

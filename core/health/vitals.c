@@ -104,17 +104,11 @@ void vitals_peer_stopping(struct vitals *v, uint64_t id)
     vitals_add_event(v, "%s announced a clean stop", name_of(v, id));
 }
 
-void vitals_peer_restored(struct vitals *v, uint64_t from, uint64_t address, bool has_writes)
+struct holders_cluster vitals_cluster(const struct vitals *v, struct arena *arena)
 {
-    size_t count;
-    const struct kv_member *members = kv_members(core_kv(v->core), &count);
-    for (const struct kv_member *m = members; m < members + count; m++) {
-        if (m->id != from && m->client_url_count > 0 &&
-            takeover_address((const char *const *)m->peer_urls, m->peer_url_count) == address) {
-            v->restored_id = m->id;
-            v->restored_writes = has_writes;
-        }
-    }
+    struct holders_cluster out = {.description = core_history_describe(v->core, arena), .now_ms = core_now_ms(v->core)};
+    out.members = kv_members(core_kv(v->core), &out.member_count);
+    return out;
 }
 
 /* 0 = it is not connected. */
@@ -142,12 +136,23 @@ static bool is_restarting(const struct vitals *v, uint64_t id)
 /* Without this, a crash soon after a planned restart would look planned too. */
 static void forget_finished_restarts(struct vitals *v)
 {
-    v->restored_id = v->restored_id != 0 && connected_since_ms(v, v->restored_id) != 0 ? 0 : v->restored_id;
     for (size_t i = 0; i < VITALS_STOPS; i++) {
         if (v->stops[i].id != 0 && restart_is_over(v, &v->stops[i])) {
             v->stops[i] = (struct vitals_stop){0};
         }
     }
+}
+
+static bool is_connected(const void *v, uint64_t id)
+{
+    return connected_since_ms(v, id) != 0;
+}
+
+static void forget_holders(struct vitals *v)
+{
+    struct holders_cluster cluster = {.now_ms = core_now_ms(v->core)};
+    cluster.members = kv_members(core_kv(v->core), &cluster.member_count);
+    holders_update(&v->holders, &cluster, is_connected, v);
 }
 
 static void notice_restore(struct vitals *v)
@@ -275,6 +280,7 @@ void vitals_second(struct vitals *v)
     v->seconds[v->count++ % VITALS_SECONDS] = take_sample(v);
     notice_disk(v, &raft);
     forget_finished_restarts(v);
+    forget_holders(v);
     if (!backend_stats(kv_backend(core_kv(v->core))).data_estimated) {
         growth_sample(&v->growth, kv_stats(core_kv(v->core)).size_in_use_bytes);
     }
@@ -329,8 +335,6 @@ static void report_members(const struct vitals *v, struct arena *arena, Kedgepb_
             link->reached = since_ms != 0;
             link->for_ms = since_ms == 0 ? 0 : core_now_ms(v->core) - since_ms;
             link->restarting = is_restarting(v, link->to);
-            link->restored = !link->reached && link->to == v->restored_id;
-            link->restored_writes = link->restored && v->restored_writes;
         }
     }
 }
@@ -521,6 +525,7 @@ Kedgepb__Vitals *vitals_report(const struct vitals *v, struct arena *arena)
     out->conflicts = core_history_conflicts(v->core, arena, &out->n_conflicts);
     out->hash_difference = hash_difference(v, arena);
     report_members(v, arena, out);
+    holders_report(&v->holders, out, arena);
     report_alarms(v, arena, out);
     report_events(v, arena, out);
     report_seconds(v, arena, out);
@@ -528,71 +533,4 @@ Kedgepb__Vitals *vitals_report(const struct vitals *v, struct arena *arena)
         v->host->complete(v->host, out, arena);
     }
     return out;
-}
-
-/* Errors from object storage include account and bucket names. */
-static char *without_details(char *error)
-{
-    return *error == '\0' ? error : (char *)(uintptr_t) "see the member's log";
-}
-
-static void hide_clients(Kedgepb__Vitals *copy, const Kedgepb__Vitals *report, struct arena *arena)
-{
-    char *none = (char *)(uintptr_t)protobuf_c_empty_string;
-    copy->refused_clients = arena_alloc(arena, (report->n_refused_clients + 1) * sizeof(Kedgepb__RefusedClient *));
-    for (size_t i = 0; i < report->n_refused_clients; i++) {
-        Kedgepb__RefusedClient *client = copy->refused_clients[i] = arena_alloc(arena, sizeof *client);
-        *client = *report->refused_clients[i];
-        client->host = none;
-        client->error = without_details(client->error); /* it can quote the client's certificate */
-    }
-    copy->old_ca_users = arena_alloc(arena, (report->n_old_ca_users + 1) * sizeof(Kedgepb__OldCaUser *));
-    for (size_t i = 0; i < report->n_old_ca_users; i++) {
-        Kedgepb__OldCaUser *user = copy->old_ca_users[i] = arena_alloc(arena, sizeof *user);
-        *user = *report->old_ca_users[i];
-        user->host = user->common_name = none;
-    }
-    copy->expiring_clients = arena_alloc(arena, (report->n_expiring_clients + 1) * sizeof(Kedgepb__ExpiringClient *));
-    for (size_t i = 0; i < report->n_expiring_clients; i++) {
-        Kedgepb__ExpiringClient *client = copy->expiring_clients[i] = arena_alloc(arena, sizeof *client);
-        *client = *report->expiring_clients[i];
-        client->host = client->common_name = none;
-    }
-}
-
-static void hide_settings(Kedgepb__Vitals *copy, const Kedgepb__Vitals *report, struct arena *arena)
-{
-    copy->settings = arena_alloc(arena, (report->n_settings + 1) * sizeof(Kedgepb__Setting *));
-    for (size_t i = 0; i < report->n_settings; i++) {
-        Kedgepb__Setting *setting = copy->settings[i] = arena_alloc(arena, sizeof *setting);
-        *setting = *report->settings[i];
-        setting->value = setting->has_names ? (char *)(uintptr_t)protobuf_c_empty_string : setting->value;
-    }
-}
-
-Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *report, struct arena *arena)
-{
-    Kedgepb__Vitals *copy = arena_alloc(arena, sizeof *copy);
-    *copy = *report;
-    hide_clients(copy, report, arena);
-    hide_settings(copy, report, arena);
-    if (report->flood != NULL) {
-        copy->flood = arena_alloc(arena, sizeof *copy->flood);
-        *copy->flood = *report->flood;
-        copy->flood->group = copy->flood->heaviest_group = (ProtobufCBinaryData){0};
-    }
-    if (report->space != NULL) {
-        copy->space = arena_alloc(arena, sizeof *copy->space);
-        *copy->space = *report->space;
-        copy->space->largest = NULL;
-    }
-    if (report->backups != NULL) {
-        Kedgepb__Backups *backups = copy->backups = arena_alloc(arena, sizeof *backups);
-        *backups = *report->backups;
-        backups->destination = (char *)(uintptr_t)protobuf_c_empty_string;
-        backups->error = without_details(backups->error);
-        backups->archive_error = without_details(backups->archive_error);
-        backups->destination_error = without_details(backups->destination_error);
-    }
-    return copy;
 }

@@ -7,6 +7,7 @@
 
 #include "core/core.h"
 #include "core/health/growth.h"
+#include "core/health/holders.h"
 #include "core/health/vitals.pb-c.h"
 
 /* Allocates a kedgepb message with default values, as in vitals_new(arena, MemberOverview, member_overview). */
@@ -51,6 +52,7 @@ struct vitals {
     const int64_t *last_backup_s;       /* Unix time, or 0 if there is none yet; NULL = backups are off */
     struct vitals_integrity *integrity; /* NULL = unknown */
     struct vitals_host *host;           /* NULL = none */
+    struct holders holders;             /* zeroed; the host reports to it */
 
     /* private */
     struct vitals_second seconds[VITALS_SECONDS]; /* a ring */
@@ -63,8 +65,6 @@ struct vitals {
     struct vitals_stop {
         uint64_t id, at_ms;
     } stops[VITALS_STOPS]; /* the peers that announced a clean stop */
-    uint64_t restored_id;  /* see vitals_peer_restored */
-    bool restored_writes;
     struct vitals_prefix {
         uint8_t name[200];
         size_t len;
@@ -91,9 +91,8 @@ static inline uint64_t vitals_started_ms(const struct vitals *vitals)
 }
 /* A peer has announced a clean stop. Its link is `restarting` until the peer reconnects, for at most five minutes. */
 void vitals_peer_stopping(struct vitals *vitals, uint64_t id);
-/* The member `from` starts on restored data, at this address (core/takeover.h). If the cluster has another member there,
- * that member's link is `restored` until it connects. */
-void vitals_peer_restored(struct vitals *vitals, uint64_t from, uint64_t address, bool has_writes);
+/* This member, as the functions of `holders` need it. The result is in the arena, and valid until the next turn. */
+struct holders_cluster vitals_cluster(const struct vitals *vitals, struct arena *arena);
 /* Whether a quota finding is likely. The host should then look for the largest key group, which walks the index. */
 bool vitals_quota_at_risk(const struct vitals *vitals);
 void vitals_set_largest(struct vitals *vitals, const struct kv_group *group); /* copies it; zeroed = unknown */

@@ -74,6 +74,8 @@ void start_survey(struct start *start)
     start_collect_urls(start);
     struct replies replies;
     facts->survey = survey_as(start, &asker, &replies);
+    start->replies = replies.items;
+    start->reply_count = replies.count;
     const struct survey_reply *offer = start_evaluate_takeover(start, replies.items, replies.count);
     if (offer != NULL) {
         asker.cluster_id = offer->cluster_id;
@@ -94,6 +96,34 @@ void start_survey(struct start *start)
         start->cause =
             mem_printf("the data is that of a removed member, not of its replacement %" PRIx64, facts->survey.self->id);
     }
+}
+
+/* --- data that stays out ------------------------------------------------------------------------------------------ */
+
+static int find_write(void *arg, const struct raft_entry *entry)
+{
+    (void)arg;
+    return entry->type == RAFT_ENTRY_NORMAL && takeover_is_client_write(entry);
+}
+
+/* A second bootstrap may only have elected a leader. After a crash, its writes can be in the WAL alone. */
+static bool never_had_writes(const struct start *start)
+{
+    return !start->facts.files.has_keys && start->wal != NULL && start->contents.first_index == 1 &&
+           wal_replay(start->wal, 1, find_write, NULL, NULL) == 0;
+}
+
+Kedgepb__History *start_describe_held_data(struct start *start)
+{
+    const struct start_facts *facts = &start->facts;
+    const bool is_undecided = start->decision.reason == START_UNCONFIRMED_LEARNER ||
+                              (facts->takeover.outcome == TAKEOVER_UNSURE && !facts->out_of_patience);
+    if (facts->surveys == 0 || facts->files.empty || facts->files.mixup != START_NO_MIXUP || is_undecided) {
+        return NULL;
+    }
+    Kedgepb__History *description = (Kedgepb__History *)(uintptr_t)start_describe_self(start).description;
+    description->standing->empty = never_had_writes(start);
+    return description;
 }
 
 /* --- asking for help ---------------------------------------------------------------------------------------------- */

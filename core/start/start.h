@@ -104,7 +104,9 @@ struct start {
     bool salvaged;
 
     struct peer_urls urls;
-    struct arena arena; /* of the surveys since the last wait */
+    struct arena arena;                 /* of the surveys since the last wait */
+    const struct survey_reply *replies; /* of the last survey, if facts.surveys is not 0 */
+    size_t reply_count;
 
     /* private */
     bool inspected, snapshot_tried, urls_read;
@@ -127,6 +129,10 @@ bool start_force_is_waived(struct start *start);
 /* For an action of a member that is, or becomes, the only voter. Durably appends committed entries to the WAL, in place
  * of everything after `last`, and sets their index and term. Returns 0, or an error with a heap-allocated *reason. */
 int start_append(struct start *start, uint64_t last, struct raft_entry *entries, size_t count, char **reason);
+
+/* After START_WAITING or START_REFUSED: describes the data that stays out of the surveyed clusters, in start->arena.
+ * NULL if there is none, or if the member is likely to join unaided. */
+Kedgepb__History *start_describe_held_data(struct start *start);
 
 /* For a member that was removed while it ran: whether a restart would bring it back under a new ID. Of the host, only
  * `ask` and `find_peers` are used. */

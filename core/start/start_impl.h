@@ -54,6 +54,7 @@ int start_ask_replacement(struct start *start);
 
 /* takeover.c */
 int start_inspect_takeover(struct start *start);
+struct takeover_party start_describe_self(struct start *start);
 /* Sets facts.takeover. Returns the reply of a restored member that this one is to join, or NULL. */
 const struct survey_reply *start_evaluate_takeover(struct start *start, const struct survey_reply *replies,
                                                    size_t count);

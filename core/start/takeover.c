@@ -188,7 +188,7 @@ int start_record_takeover(struct start *start)
 
 /* --- the survey --------------------------------------------------------------------------------------------------- */
 
-static struct takeover_party describe_self(struct start *start)
+struct takeover_party start_describe_self(struct start *start)
 {
     const struct start_files *files = &start->facts.files;
     const int64_t now_ms = start->host->wall_ms(start);
@@ -255,7 +255,7 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
     struct start_facts *facts = &start->facts;
     struct takeover_party *peers = arena_alloc(&start->arena, (count + 1) * sizeof *peers);
     const struct survey_reply **sources = arena_alloc(&start->arena, (count + 1) * sizeof(const struct survey_reply *));
-    struct takeover_facts known = {.own = describe_self(start),
+    struct takeover_facts known = {.own = start_describe_self(start),
                                    .alone = facts->files.alone,
                                    .overtaken = (facts->files.marks & REPAIR_MARK_OVERTAKEN) != 0,
                                    .peers = peers};

@@ -318,6 +318,10 @@ static void conflict(void *owner, struct bytes description)
     struct arena arena = {0};
     const Kedgepb__History *other =
         (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, description, &arena, NULL);
+    if (other != NULL && peers->vitals != NULL) {
+        const struct holders_cluster cluster = vitals_cluster(peers->vitals, &arena);
+        holders_note_running(&peers->vitals->holders, &cluster, other);
+    }
     if (other != NULL) {
         react(peers->member, other, &arena);
     }

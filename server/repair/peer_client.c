@@ -6,12 +6,14 @@
 #include "base/os/clock.h"
 #include "base/pb/pb.h"
 #include "base/version.h"
+#include "core/health/holders.h"
 #include "kv/cluster/members_json.h"
 #include "raft/peer/peer.h"
 #include "server/repair/peer_download.h"
 #include "server/repair/peer_protocol.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #define PATIENT_MS 10000 /* as etcd waits for the member list when it joins */
 #define MAX_REASON_BYTES 500
@@ -126,6 +128,63 @@ void peer_client_ask(const struct config *config, struct arena *arena, const str
             *reply = (struct survey_reply){.url = reply->url};
             ask_once(config, arena, asker, reply, 1, patient);
         }
+    }
+}
+
+/* --- announcing data ---------------------------------------------------------------------------------------------- */
+
+/* The operator pastes the path into a command, in another working directory. "" if there is none. */
+static char *absolute(struct arena *arena, const char *path)
+{
+    char *resolved = path != NULL && *path != '\0' && *path != '/' ? realpath(path, NULL) : NULL;
+    char *copy = arena_printf(arena, "%.*s", HOLDER_TEXT_BYTES, resolved != NULL ? resolved : path != NULL ? path : "");
+    free(resolved);
+    return copy;
+}
+
+static const char *notice_header(const struct config *config, struct start *start, Kedgepb__History *description)
+{
+    struct arena *arena = &start->arena;
+    const struct kv_member *listed = start->facts.survey.self;
+    Kedgepb__HolderNotice notice = KEDGEPB__HOLDER_NOTICE__INIT;
+    notice.history = description;
+    notice.diverged = (start->facts.files.marks & REPAIR_MARK_DIVERGED) != 0;
+    notice.declines_place = listed != NULL && *listed->name == '\0' && start->facts.survey.quorum;
+    notice.last_term = start->contents.last_term;
+    notice.last_index = start->contents.last_index;
+    notice.config_file = absolute(arena, config->config_file);
+    notice.data_dir = absolute(arena, config->data_dir);
+    notice.wal_dir = absolute(arena, config->wal_dir);
+    const struct bytes packed = pb_pack(&notice.base, arena);
+    char *text = arena_zalloc(arena, 2 * packed.len + 1);
+    for (size_t i = 0; i < packed.len; i++) {
+        text[2 * i] = "0123456789abcdef"[packed.data[i] >> 4];
+        text[2 * i + 1] = "0123456789abcdef"[packed.data[i] & 15];
+    }
+    return arena_printf(arena, REPAIR_HOLDER_HEADER ": %s\r\n", text);
+}
+
+void peer_client_announce(const struct config *config, struct start *start)
+{
+    struct arena *arena = &start->arena;
+    const struct start_files *files = &start->facts.files;
+    Kedgepb__History *description = start_describe_held_data(start);
+    if (description == NULL) {
+        return;
+    }
+    const char *notice = notice_header(config, start, description);
+    struct ask_request *requests = arena_alloc(arena, (start->reply_count + 1) * sizeof *requests);
+    size_t count = 0;
+    for (const struct survey_reply *reply = start->replies; reply < start->replies + start->reply_count; reply++) {
+        const bool may_differ = reply->status.history != files->history || (files->marks & REPAIR_MARK_DIVERGED) != 0;
+        if (reply->has_status && may_differ) {
+            const char *lines =
+                arena_printf(arena, "%s%s", headers(arena, reply->cluster_id, files->self.node_id, 0), notice);
+            requests[count++] = (struct ask_request){.url = reply->url, .path = REPAIR_STATUS_PATH, .headers = lines};
+        }
+    }
+    if (count > 0) {
+        ask_peers(config, arena, requests, count, config->election_timeout_ms + 1000, NULL);
     }
 }
 

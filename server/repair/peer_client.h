@@ -11,6 +11,10 @@
 void peer_client_ask(const struct config *config, struct arena *arena, const struct survey_asker *asker,
                      struct survey_reply *replies, size_t count, bool patient);
 
+/* After START_WAITING or START_REFUSED: tells the surveyed members of other histories what data this member holds. It
+ * has no open port, so they cannot ask (core/health/holders.h). */
+void peer_client_announce(const struct config *config, struct start *start);
+
 /* Downloads a snapshot to SNAP_DIR/INDEX.snap.db, where generation_build expects it. If it returns 0, the file is
  * verified and durable. The errors are those of start_host.download. */
 int peer_client_download(const struct config *config, const struct generation_config *generation, struct start *start,

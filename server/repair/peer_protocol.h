@@ -9,6 +9,8 @@
 /* Headers of the status request: survey_asker.restored_address and restored_writes. */
 #define REPAIR_RESTORED_HEADER "x-kedge-restored"
 #define REPAIR_RESTORED_WRITES_HEADER "x-kedge-restored-writes"
+/* A HolderNotice in hexadecimal, of at most PEER_DESCRIPTION_BYTES. */
+#define REPAIR_HOLDER_HEADER "x-kedge-holder"
 
 /* Response headers of the status request. Numbers are hexadecimal. */
 #define REPAIR_MEMBER_HEADER "X-Kedge-Member"

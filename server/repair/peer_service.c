@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "base/pb/pb.h"
 #include "base/text/json_value.h"
 #include "core/health/vitals.h"
 #include "core/repair/repair.h"
@@ -48,13 +49,27 @@ static void set_number(struct http1_request *request, const char *name, uint64_t
     http1_set(request, name, arena_printf(&request->arena, "%" PRIx64, number));
 }
 
+static void note_holder(struct vitals *vitals, struct http1_request *request, uint64_t from)
+{
+    struct arena *arena = &request->arena;
+    const struct holders_cluster cluster = vitals_cluster(vitals, arena);
+    if (id_header(request, REPAIR_RESTORED_HEADER) != 0) {
+        holders_note_restored(&vitals->holders, &cluster, from, id_header(request, REPAIR_RESTORED_HEADER),
+                              id_header(request, REPAIR_RESTORED_WRITES_HEADER) != 0);
+    }
+    const struct bytes packed =
+        peer_description(http1_header(request, REPAIR_HOLDER_HEADER), arena_alloc(arena, PEER_DESCRIPTION_BYTES));
+    const ProtobufCMessage *notice = pb_unpack(&kedgepb__holder_notice__descriptor, packed, arena, NULL);
+    if (notice != NULL) {
+        holders_note(&vitals->holders, &cluster, (const Kedgepb__HolderNotice *)notice);
+    }
+}
+
 static void status(struct peer_service *self, struct http1_request *request, uint64_t from)
 {
     const struct core_repair_status own = core_repair_status(self->member->core, from);
-    struct vitals *vitals = self->member->engine.peers->vitals;
-    if (vitals != NULL && id_header(request, REPAIR_RESTORED_HEADER) != 0) {
-        vitals_peer_restored(vitals, from, id_header(request, REPAIR_RESTORED_HEADER),
-                             id_header(request, REPAIR_RESTORED_WRITES_HEADER) != 0);
+    if (self->member->engine.peers->vitals != NULL) {
+        note_holder(self->member->engine.peers->vitals, request, from);
     }
     set_number(request, REPAIR_MEMBER_HEADER, own.member_id);
     set_number(request, REPAIR_APPLIED_HEADER, own.applied);
@@ -171,10 +186,12 @@ static void replace(struct peer_service *self, struct http1_request *request, ui
 void peer_service_start(struct peer_service *self, struct member *member)
 {
     *self = (struct peer_service){.member = member};
+    etcd_probe_start(&self->etcd_probe, member);
 }
 
 void peer_service_stop(struct peer_service *self)
 {
+    etcd_probe_stop(&self->etcd_probe);
     if (self->upload != NULL) {
         peer_upload_cancel(self->upload, error_text(ERR_STOPPED));
     }

@@ -4,11 +4,13 @@
 #ifndef SERVER_REPAIR_PEER_SERVICE_H
 #define SERVER_REPAIR_PEER_SERVICE_H
 
+#include "server/repair/etcd_probe.h"
 #include "server/repair/peer_upload.h"
 
 struct peer_service {
     struct member *member;
     struct peer_upload *upload; /* at most one, because the backend has only two views */
+    struct etcd_probe etcd_probe;
 };
 
 void peer_service_start(struct peer_service *self, struct member *member);

@@ -385,6 +385,9 @@ static enum start_result run_once(const struct member *member, struct start *sta
     if (start->facts.known_as_started && !knew) {
         bootstrap_file_remove(member->config);
     }
+    if (result == START_WAITING || result == START_REFUSED) {
+        peer_client_announce(member->config, start);
+    }
     return result;
 }
 

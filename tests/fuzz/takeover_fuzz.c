@@ -1,6 +1,8 @@
-/* What the rules of a restore read: a peer's description, a Raft entry, and the name of the takeover file. */
+/* What the rules of a restore read: a peer's description or notice, a Raft entry, and the name of the takeover file. */
 #include "base/check.h"
 #include "base/pb/pb.h"
+#include "core/health/diagnosis.h"
+#include "core/health/holders.h"
 #include "core/takeover.h"
 #include "raft/wal/takeover_file.h"
 
@@ -28,6 +30,25 @@ static void decide(const Kedgepb__History *description, unsigned variant, struct
     CHECK(strchr(takeover_explain(&verdict, arena), '\n') == NULL);
 }
 
+/* The advice reaches a terminal, whatever the notice says. */
+static void remember(const Kedgepb__HolderNotice *notice, struct arena *arena)
+{
+    static char *urls[] = {"http://a:1", "http://b:1"};
+    const struct kv_member members[] = {{.id = 1, .name = "a", .peer_urls = &urls[0], .peer_url_count = 1},
+                                        {.id = 2, .name = "b", .peer_urls = &urls[1], .peer_url_count = 1}};
+    Kedgepb__History *own = takeover_describe_members(members, 2, false, arena);
+    own->id = own->member_id = 1;
+    struct holders holders = {0};
+    holders_note(&holders, &(struct holders_cluster){own, members, 2, 1}, notice);
+    Kedgepb__Vitals vitals = KEDGEPB__VITALS__INIT;
+    vitals.id = vitals.leader = 1;
+    holders_report(&holders, &vitals, arena);
+    const struct diagnosis_member both[] = {{.id = 1, .name = "a", .vitals = &vitals}, {.id = 2, .name = "b"}};
+    const struct diagnosis diagnosis = diagnose(arena, both, 2);
+    CHECK(vitals.n_holders == 0 || diagnosis.severity == KEDGEPB__SEVERITY__CRITICAL);
+    CHECK(strpbrk(diagnosis.sentence, "\n\033") == NULL && strpbrk(diagnosis.next, "\n\033") == NULL);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena arena = {0};
@@ -36,6 +57,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, bytes_of(data, size), &arena, NULL);
     for (unsigned variant = 0; description != NULL && description->standing != NULL && variant < 8; variant++) {
         decide(description, variant, &arena);
+    }
+    const ProtobufCMessage *notice = pb_unpack(&kedgepb__holder_notice__descriptor, bytes_of(data, size), &arena, NULL);
+    if (notice != NULL) {
+        remember((const Kedgepb__HolderNotice *)notice, &arena);
     }
     const struct raft_entry entry = {.data = shared_copy(bytes_of(data, size))};
     const bool is_write = takeover_is_client_write(&entry);
