@@ -304,14 +304,18 @@ static const char *step_for(const struct choice *choice, size_t i, bool is_stopp
     if (is_expected(choice, i)) {
         return arena_printf(arena, "move the data directory of %s aside, and start it" WITH_PEERS, name);
     }
+    if (takeover_place(choice->kept->members[0], member) == KEDGEPB__STANDING__PLACE__ADDED) {
+        return arena_printf(arena, "%smove the data directory of %s aside, and start it" WITH_PEERS, stop, name);
+    }
     if (!lists(choice->kept, member->name)) {
         return arena_printf(arena, "%s%s", stop, add_again(choice, member));
     }
-    /* `member replace` refuses to replace a member that serves. */
+    /* `member replace` refuses to replace a member that serves. One that starts too early would serve again. */
     return arena_printf(arena,
-                        "%srun `%s member replace %s%s`, and restart %s if it is not running, so that it moves its "
-                        "data to damaged/ and joins",
-                        member->has_leader ? stop : "", kedgectl(choice), name, force_flag(choice, i), name);
+                        "%srun `%s member replace %s%s`, and restart %s %s, so that it moves its data to damaged/ and "
+                        "joins",
+                        member->has_leader ? stop : "", kedgectl(choice), name, force_flag(choice, i), name,
+                        member->has_leader ? "only when that command asks for it" : "if it is not running");
 }
 
 static const char *steps_with_quorum(const struct choice *choice)

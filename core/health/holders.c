@@ -119,6 +119,7 @@ static void keep_notice(struct holder *slot, const Kedgepb__History *own, const 
     slot->has_writes = true;
     slot->runs_etcd = false;
     slot->lists_cluster = lists_voters(other, own);
+    slot->replaceable = notice->replaceable;
     slot->history = other->id;
     slot->revision = other->revision;
     slot->last_term = notice->last_term;
@@ -230,6 +231,7 @@ static Kedgepb__Holder *describe(const struct holder *h, struct arena *arena)
     out->last_term = h->last_term;
     out->last_index = h->last_index;
     out->runs_etcd = h->runs_etcd;
+    out->replaceable = h->replaceable;
     out->lists_cluster = h->lists_cluster;
     out->config_file = arena_printf(arena, "%s", h->config_file);
     out->data_dir = arena_printf(arena, "%s", h->data_dir);

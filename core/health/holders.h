@@ -27,7 +27,7 @@ struct holders {
         uint64_t address, member_id;
         bool restored, restored_writes; /* as in Link */
         bool has_writes;                /* the fields below are valid; they are those of Holder */
-        bool runs_etcd, lists_cluster;
+        bool runs_etcd, lists_cluster, replaceable;
         uint64_t history, last_term, last_index;
         int64_t revision;
         char name[HOLDER_TEXT_BYTES], config_file[HOLDER_TEXT_BYTES];

@@ -32,7 +32,10 @@ static void add(const struct cluster_view *view, struct hosts *hosts, const Kedg
     const struct host host = {holder, member, member != NULL && !member->never_started ? member->name : name};
     for (struct host *known = hosts->items; known < hosts->items + hosts->count; known++) {
         if (known->member == member && (member != NULL || strcmp(known->name, host.name) == 0)) {
-            *known = holder->last_index > known->holder->last_index ? host : *known;
+            const bool says_more =
+                holder->last_index > known->holder->last_index ||
+                (holder->last_index != 0 && holder->last_index == known->holder->last_index && holder->replaceable);
+            *known = says_more ? host : *known;
             return;
         }
     }
@@ -45,7 +48,7 @@ static const Kedgepb__Holder *holder_of_link(const struct cluster_view *view, co
     Kedgepb__Holder *holder = arena_alloc(view->arena, sizeof *holder);
     kedgepb__holder__init(holder);
     holder->member = holder->history = link->to;
-    holder->lists_cluster = true;
+    holder->lists_cluster = holder->replaceable = true;
     return holder;
 }
 
@@ -150,7 +153,7 @@ static bool can_replace(const struct cluster_view *view, const struct member_vie
     return member != NULL && !member->never_started && learners == (member->learner ? 1 : 0);
 }
 
-/* `member replace` refuses while another voter is down. */
+/* `member replace` refuses while another voter is down, or while there is a learner. */
 static const char *force_flag(const struct cluster_view *view, struct hosts side, const struct host *host)
 {
     view_each(other, view)
@@ -159,7 +162,7 @@ static const char *force_flag(const struct cluster_view *view, struct hosts side
         for (const struct host *earlier = side.items; earlier <= host; earlier++) {
             is_replaced |= earlier->member == other;
         }
-        if (!host->member->learner && !is_replaced && other->presence != PRESENCE_RESPONDING) {
+        if (!host->member->learner && !is_replaced && (other->learner || other->presence != PRESENCE_RESPONDING)) {
             return " --force";
         }
     }
@@ -190,13 +193,16 @@ static const char *how_to_drop(const struct cluster_view *view, struct hosts sid
     struct hosts listed = {.items = arena_alloc(view->arena, side.count * sizeof *listed.items)};
     const char *moves = "", *replacements = "";
     for (const struct host *host = side.items; host < side.items + side.count; host++) {
-        if (can_replace(view, host->member)) {
+        const bool must_move = !host->holder->replaceable || !can_replace(view, host->member);
+        if (must_move) {
+            moves = view_printf(view, "%s, %s", moves, move_aside(view, host));
+            moved.items[moved.count++] = *host;
+        }
+        /* An emptied host can take a learner's place, but not that of a voter that has run. */
+        if (!must_move || (host->member != NULL && !host->member->learner && !host->member->never_started)) {
             replacements =
                 view_printf(view, "%s%skedgectl member replace %s%s", replacements, *replacements == '\0' ? "" : " && ",
                             shell_quote(view->arena, host->name), force_flag(view, side, host));
-        } else {
-            moves = view_printf(view, "%s, %s", moves, move_aside(view, host));
-            moved.items[moved.count++] = *host;
         }
         if (host->member != NULL) {
             listed.items[listed.count++] = *host;

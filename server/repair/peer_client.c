@@ -150,6 +150,7 @@ static const char *notice_header(const struct config *config, struct start *star
     notice.history = description;
     notice.diverged = (start->facts.files.marks & REPAIR_MARK_DIVERGED) != 0;
     notice.declines_place = listed != NULL && *listed->name == '\0' && start->facts.survey.quorum;
+    notice.replaceable = (start->facts.files.marks & REPAIR_MARK_WARNED) != 0 && config->self_heal != SELF_HEAL_OFF;
     notice.last_term = start->contents.last_term;
     notice.last_index = start->contents.last_index;
     notice.config_file = absolute(arena, config->config_file);

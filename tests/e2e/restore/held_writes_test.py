@@ -64,12 +64,6 @@ def shell(cluster, command):
         pass
 
 
-def stop(*hosts):
-    for host in hosts:
-        if host.running():
-            host.kill()
-
-
 def replace(cluster, command, host, at):
     """The member may exit when it learns of its removal. A supervisor would start it again."""
     with typed(cluster, command, at=at) as process:
@@ -83,7 +77,7 @@ def replace(cluster, command, host, at):
 
 
 def keep(cluster, steps):
-    stop(*cluster.members)
+    cluster.kill()
     command, = commands(steps)
     shell(cluster, command)
     first, = (host for host in cluster.members if f"on the host of {host.name}," in steps)
@@ -111,12 +105,17 @@ def dismiss(cluster, *hosts):
         host.begin()
 
 
+def wait_for_paths(cluster, at):
+    """A member runs until it is dismissed, and tells its paths only afterward."""
+    wait_for("the paths", lambda: len(commands(held_by(cluster, at, "m2 and m3")[1])) == 2, pause=0.2)
+
+
 # --- dismissed members ---
 
 
 def test_the_writes_of_dismissed_members_are_kept(cluster, m1, m2, m3):
     dismiss(cluster, m2, m3)
-    held_by(cluster, m1, "m2 and m3")
+    wait_for_paths(cluster, m1)
     cluster.kill(m2, m3)
     result = cluster.ctl("status", "--wait", "--wait-timeout=4s", at=m1)
     check(result.status != 0 and "without the writes that m2 and m3" in result.out + result.errors, result)
@@ -127,7 +126,7 @@ def test_the_writes_of_dismissed_members_are_kept(cluster, m1, m2, m3):
 @slow
 def test_the_writes_of_dismissed_members_are_dropped(cluster, m1, m2, m3):
     dismiss(cluster, m2, m3)
-    wait_for("the paths", lambda: len(commands(held_by(cluster, m1, "m2 and m3")[1])) == 2, pause=0.2)
+    wait_for_paths(cluster, m1)
     move, _ = commands(held_by(cluster, m1, "m2 and m3")[1])
     m2.stop()
     shell(cluster, move)
@@ -190,7 +189,9 @@ def test_the_old_cluster_is_kept_beside_a_restore(cluster, m1, m2):
     steps = choices(cluster)[0]
     check("data on m1: stop m1, run" in steps, steps)
     m1.stop()
-    replace(cluster, commands(steps)[0], m1, at=None)
+    with typed(cluster, commands(steps)[0]) as process:
+        next(line for line in process.stdout if line.startswith("Now start the member"))
+        m1.begin()
     check_whole(cluster, ["a", "b", "old"])
 
 
@@ -219,7 +220,7 @@ def test_a_stopped_restore_is_kept_beside_the_old_cluster(cluster, m1, m2):
 # --- a second bootstrap ---
 
 
-def meet_second_bootstrap(cluster, *keys):
+def meet_second_bootstrap(cluster, *keys, others=None):
     """m1 founded the cluster alone, as with kubeadm. So its second bootstrap has the same IDs."""
     m1, m2, m3 = cluster.members
     cluster.kill()
@@ -228,8 +229,12 @@ def meet_second_bootstrap(cluster, *keys):
     for key in keys:
         cluster.put(key, at=m1)
     m1.process.may_exit(1)
-    cluster.start(m2, m3)
+    for host in others or (m2, m3):
+        host.begin()
     check_equal("the exit status of m1", m1.process.wait(60), 1)
+    if others is None:
+        cluster.keys(m2)
+        cluster.keys(m3)
 
 
 @pytest.fixture
@@ -245,6 +250,8 @@ def grown():
         cluster.said("member", "add", host.name, f"--peer-urls=https://127.0.0.1:{host.peer_port}", at=m1)
         cluster.start(host)
     cluster.put("a")
+    for host in cluster.members:
+        cluster.keys(host)
     return cluster
 
 
@@ -252,7 +259,24 @@ def grown():
 def test_the_writes_of_a_second_bootstrap_are_dropped(grown):
     m1, m2, _ = grown.members
     meet_second_bootstrap(grown, "lone")
+    m1.begin()  # now it meets a leader
+    check_equal("the exit status of m1", m1.process.wait(60), 1)
     command, = commands(held_by(grown, m2, "m1")[1])
+    replace(grown, command, m1, at=m2)
+    check_whole(grown, ["a"])
+
+
+@slow
+def test_the_writes_of_a_second_bootstrap_that_has_met_no_leader_are_dropped(grown):
+    m1, m2, m3 = grown.members
+    meet_second_bootstrap(grown, "lone", others=[m2])
+    grown.start(m3)
+    steps = held_by(grown, m2, "m1")[1]
+    move, command = commands(steps)
+    check("start m1 with every member in --initial-cluster" in steps, steps)
+    shell(grown, move)
+    everyone = re.search(r"(?m)^initial-cluster:.*", m3.config.read_text())[0]
+    m1.config.write_text(re.sub(r"(?m)^initial-cluster:.*", everyone, m1.config.read_text()))
     replace(grown, command, m1, at=m2)
     check_whole(grown, ["a"])
 
@@ -263,7 +287,7 @@ def test_the_writes_of_a_second_bootstrap_are_kept(grown):
     meet_second_bootstrap(grown, "lone")
     steps = held_by(grown, m2, "m1")[0]
     check("add the others to it" in steps, steps)
-    stop(*grown.members)
+    grown.kill()
     shell(grown, commands(steps)[0])
     grown.start(m1)
     shutil.move(m2.data, f"{m2.data}.aside")

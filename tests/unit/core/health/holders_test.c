@@ -64,6 +64,7 @@ static Kedgepb__HolderNotice *notice_of(size_t index)
     notice->last_term = 2;
     notice->last_index = 9;
     notice->data_dir = "/data";
+    notice->replaceable = true;
     return notice;
 }
 
@@ -245,6 +246,10 @@ static void test_member_replace_is_advised_where_it_works(void **state)
     members[B].learner = false;
     expect_after(notice_of(C), "bc");
     expect_text(diagnosis().next, "`kedgectl member replace b --force && kedgectl member replace c`");
+    Kedgepb__HolderNotice *notice = notice_of(B);
+    notice->replaceable = false;
+    expect_after(notice, "bc");
+    expect_text(diagnosis().next, "/data/dropped-2` on the host of b, run `kedgectl member replace b --force &&");
 }
 
 static void test_a_running_member_counts_if_it_has_written(void **state)
