@@ -66,6 +66,7 @@ def shell(cluster, command):
 
 def replace(cluster, command, host, at):
     """The member may exit when it learns of its removal. A supervisor would start it again."""
+    host.process.may_exit(1)
     with typed(cluster, command, at=at) as process:
         def is_done():
             if not host.running():
