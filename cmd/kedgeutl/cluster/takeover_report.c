@@ -105,7 +105,8 @@ static void warn_of_members(const struct site *site, const struct takeover *t, s
                     "repeat this command.");
     }
     if (*t->left_out != '\0') {
-        warn(count, "%s is left out, because it had not finished joining. Run `kedgectl member add` for it again.",
+        warn(count,
+             "a member is left out, because it had not finished joining: %s. Run `kedgectl member add` for it again.",
              t->left_out);
     }
     const size_t learners = t->requires_majority ? 0 : t->result.member_count - 1;
@@ -163,7 +164,8 @@ void takeover_print_next_steps(const struct site *site, const struct takeover *t
     if (*t->others == '\0') {
         return;
     }
-    printf("Then start %s (at %s), without running this command there. Each joins, unless it has a later write.\n",
+    printf("Then start %s (at %s), without running this command there. Each joins, unless it has accepted a write "
+           "since this command.\n",
            t->others, t->other_urls);
     if (!waits_for_majority(t)) {
         printf("Run `kedgectl member update` for one that has moved, and `kedgectl member remove` for one that will "

@@ -96,9 +96,9 @@ def restore_snapshot(program, member, snapshot, *flags):
                      f"--initial-cluster={member.initial}", f"--initial-advertise-peer-urls={listed_url(member)}", *flags), 0)
 
 
-def keys_for_etcd(member, *flags):
+def keys_for_etcd(member, *flags, program=programs.ETCD):
     """As RKE2 reads a stopped member."""
-    with Member("--heartbeat-interval=10", "--election-timeout=100", FORCE, *flags, program=programs.ETCD, name=member.name) as reader:
+    with Member("--heartbeat-interval=10", "--election-timeout=100", FORCE, *flags, program=program, name=member.name) as reader:
         shutil.copytree(member.data, reader.data, ignore=shutil.ignore_patterns("damaged"))
         return keys(reader.start())
 
@@ -205,6 +205,25 @@ def test_rke2_can_open_the_directory_before_and_after_the_first_start(command):
     put(first.wait_ready(), b"c")
     first.stop()
     check_equal("the keys that etcd reads later", keys_for_etcd(first), [*wanted, "c"])
+
+
+@slow
+@pytest.mark.etcd
+def test_the_etcd_that_a_member_came_from_can_open_its_recovery():
+    older = f"{programs.OFFICIAL}/etcd36"
+    if not programs.is_there(older):
+        return
+    member = Member(*FAST, program=older).start()
+    put(member, b"a")
+    member.stop()
+    member.program, member.flags = programs.KEDGE, [*FAST, READABLE]
+    put(member.start(), b"b")
+    member.stop()
+    check_result(run(KEDGEUTL, "recover", settings(member)), 0)
+    check_equal("the keys that etcd reads", keys_for_etcd(member, program=older), ["a", "b"])
+    put(member.start(), b"c")
+    member.stop()
+    check_equal("the keys that etcd reads later", keys_for_etcd(member, program=older), ["a", "b", "c"])
 
 
 @slow
