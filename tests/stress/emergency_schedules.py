@@ -11,6 +11,7 @@ KNOWN = {
     "late-link": "found 3, kill m2 m3, recover, boot m1, serve, cut m2 m3, boot m2 m3, wait, link m2 m3",
     "reimaged": "found 3, kill m2 m3, reimage unguarded m2 m3, recover, boot m2 m3, wait, boot m1",
     "removed": "found 3, kill m2 m3, recover, boot m1, serve, remove m2 m3, boot m2 m3, wait, kill m1, wait, boot m1",
+    "brief-return": "found 3, kill m2 m3, recover, boot m1, serve, boot m2, wait, sleep 2, kill m2",
 }
 
 
@@ -93,6 +94,8 @@ class Draw:
         groups = self.groups(self.old)
         start_after = self.random.choice(groups) if early else None
         brief = self.random.choice(groups)[0] if self.chance(0.2) else None
+        if not self.can_serve:
+            brief = None  # it could complete the restore's majority, and no protocol survives the loss of that
         for group in groups:
             self.add({"kill": "boot", "pause": "resume", "cut": "link"}[self.failure], *group)
             if brief in group:
