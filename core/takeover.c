@@ -254,7 +254,7 @@ bool takeover_dismisses(const Kedgepb__History *recovery, const Kedgepb__History
         return !command->pending;
     }
     if (member->origin == KV_LINEAGE_BOOTSTRAP) {
-        return !command->pending || command->replaced != 0; /* a second bootstrap */
+        return true; /* a second bootstrap */
     }
     const bool is_choice = member->origin == KV_LINEAGE_FORCE_NEW || member->origin == KV_LINEAGE_RESTORE;
     return !command->pending && (!is_choice || member->standing->source != 0);
