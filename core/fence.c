@@ -222,16 +222,6 @@ static const Kedgepb__History *with_standing(const Kedgepb__History *other, cons
     copy->standing = standing;
     standing->cluster_id = own->standing->cluster_id;
     standing->has_quorum = other->has_leader;
-    for (size_t i = 0; i < own->n_members; i++) {
-        standing->address = strcmp(own->members[i], other->name) == 0 ? own->standing->addresses[i] : standing->address;
-    }
-    for (size_t i = 0; i < other->n_members; i++) {
-        if (strcmp(other->members[i], own->name) == 0) {
-            standing->n_addresses = standing->n_places = 1;
-            standing->addresses[0] = own->standing->address;
-            standing->places[0] = KEDGEPB__STANDING__PLACE__VOTER;
-        }
-    }
     return copy;
 }
 
@@ -275,13 +265,18 @@ static unsigned react(struct core *core, const Kedgepb__History *own, const Kedg
         !other->standing->recovered && takeover_command_ms(peer) != 0 && !other->standing->pending) {
         note_service(core);
     }
-    const bool warns = !fence->warned && takeover_has_own_writes(&self, peer) && takeover_has_no_learner(other, own);
-    const unsigned reaction = warns ? CORE_CONFLICT_WARNED : 0;
-    fence->warned |= warns;
+    /* A member that still serves when its learner appears may acknowledge writes that this command does not cover. */
+    const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
+    unsigned reaction = 0;
+    if (!fence->warned && takeover_has_own_writes(&self, peer) && takeover_has_no_learner(other, own)) {
+        reaction = CORE_CONFLICT_WARNED;
+    } else if (fence->warned && is_added && own->standing->has_quorum) {
+        reaction = CORE_CONFLICT_UNWARNED;
+    }
+    fence->warned ^= reaction != 0;
     if (verdict->outcome == TAKEOVER_OVERTAKEN) {
         return reaction | CORE_CONFLICT_OVERTAKEN | CORE_CONFLICT_RESTART;
     }
-    const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
     const bool may_leave = (verdict->outcome != TAKEOVER_NONE && verdict->outcome != TAKEOVER_DECLINE) ||
                            (is_added && other->standing->has_quorum && !own->has_leader);
     return may_leave && may_restart ? reaction | CORE_CONFLICT_RESTART : reaction;

@@ -23,6 +23,7 @@ enum core_conflict_flag {
     CORE_CONFLICT_WARNED = 2,    /* see REPAIR_MARK_WARNED */
     CORE_CONFLICT_OVERTAKEN = 4, /* see REPAIR_MARK_OVERTAKEN */
     CORE_CONFLICT_RESTART = 8,   /* the member must restart before its next turn, and repeat its start decision */
+    CORE_CONFLICT_UNWARNED = 16, /* REPAIR_MARK_WARNED no longer holds */
 };
 
 struct core_conflict {

@@ -69,7 +69,11 @@ static enum takeover_objection compare_ages(const struct takeover_party *writer,
     if (write_ms + (writer->until_ms - writer->from_ms) < command_ms) {
         return OBJECTION_NONE;
     }
-    return write_ms > command_ms + (restore->until_ms - restore->from_ms) ? OBJECTION_LATER_WRITES : OBJECTION_UNSURE;
+    const int64_t later_by_ms = write_ms - command_ms - (restore->until_ms - restore->from_ms);
+    if (later_by_ms <= 0) {
+        return OBJECTION_UNSURE;
+    }
+    return later_by_ms > standing(restore)->command_margin_ms ? OBJECTION_LATER_WRITES : OBJECTION_UNKNOWN_AGE;
 }
 
 static bool has_later_writes(const struct takeover_party *peer, const struct takeover_party *restore)
@@ -227,7 +231,11 @@ static struct takeover_verdict best_offer(const struct takeover_facts *f)
 {
     struct takeover_verdict best = {0};
     for (const struct takeover_party *peer = f->peers; peer < f->peers + f->peer_count; peer++) {
-        if (!same_history(peer, &f->own) &&
+        /* The voter that such a learner has lost may be giving way to this member. */
+        const bool is_orphan =
+            (f->alone || standing(&f->own)->pending) && !standing(peer)->has_quorum &&
+            takeover_place(peer->description, peer->description) == KEDGEPB__STANDING__PLACE__LEARNER;
+        if (!same_history(peer, &f->own) && !is_orphan &&
             takeover_place(peer->description, f->own.description) == KEDGEPB__STANDING__PLACE__EXPECTED) {
             const struct takeover_verdict verdict = consider(f, peer);
             best = best.outcome == TAKEOVER_NONE || verdict.outcome < best.outcome ? verdict : best;

@@ -25,7 +25,7 @@ struct takeover_state {
     uint64_t address; /* takeover_address of its configured peer URLs */
     int64_t write_ms; /* of the last client write in its log; equals command_ms until there is one */
     int64_t command_ms;
-    int64_t set_back_ms;       /* by how much the clock was set back since the command, as NTP does on a new host */
+    int64_t set_back_ms;       /* the clock's step since the command, as NTP makes on a new host; < 0 = forward */
     uint64_t source, replaced; /* as in struct takeover_file */
     bool reconsidered;         /* this run follows a restart for a conflict, which has changed nothing */
 };

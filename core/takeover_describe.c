@@ -6,6 +6,7 @@
 #include "kv/cluster/lineage.h"
 #include "raft/ids.h"
 #include <inttypes.h>
+#include <stdlib.h>
 
 /* Limits that keep a description small, because it travels in an HTTP header. */
 #define DESCRIBED_MEMBERS 16
@@ -20,7 +21,7 @@ uint64_t takeover_address(const char *const *peer_urls, size_t count)
 
 int64_t takeover_set_back_ms(int64_t then_ms, int64_t now_ms)
 {
-    return then_ms - now_ms > JITTER_MS ? then_ms - now_ms : 0;
+    return llabs(then_ms - now_ms) > JITTER_MS ? then_ms - now_ms : 0;
 }
 
 /* --- client writes ------------------------------------------------------------------------------------------------ */
@@ -135,7 +136,9 @@ Kedgepb__History *takeover_describe(const struct takeover_state *state, const st
     out->member_id = member_id;
     standing->cluster_id = cluster_id;
     standing->address = state->address;
-    const int64_t command_ms = state->command_ms - state->set_back_ms;
+    /* A step forward may also be the time for which a virtual machine was paused, so it does not date the command. */
+    standing->command_margin_ms = state->set_back_ms < 0 ? -state->set_back_ms : 0;
+    const int64_t command_ms = state->command_ms - state->set_back_ms - standing->command_margin_ms;
     const int64_t write_ms = state->write_ms == state->command_ms ? command_ms : state->write_ms;
     standing->has_write_age = state->write_ms != 0;
     standing->write_age_ms = standing->has_write_age ? wall_ms - write_ms : 0;

@@ -23,10 +23,9 @@
 #define REQUIRE(property, condition) assert((ONLY != all && ONLY != property) || (condition))
 
 /* The known limits of the rules:
- *   1. A recovery of a standing restore takes the original cluster for a second bootstrap, and stops it while pending.
- *   2. A recovery of a restore that ran on an empty host, or on a second bootstrap, does not recognize that bootstrap.
- *   3. `member replace` also drops what the member acknowledges between that command and its next start.
- *   4. A member can join through a learner whose only voter has left for another restore. Neither side serves then. */
+ *   1. A recovery of a restore can take the original cluster for a second bootstrap, and stop it while pending.
+ *   2. A recovery of a pending restore that ran on a second bootstrap does not recognize that bootstrap.
+ *   3. `member replace` also drops the later writes of a member that keeps serving, unless that member sees its learner. */
 #define LIMIT(n) (STRICT != n)
 
 #define BOOT 3 /* the history of a second bootstrap, which has the member IDs of history 0 */
@@ -93,8 +92,7 @@ byte ended_by[5] = EMPTY;
 #define STANDS(h) (COMMANDED(history[h]) && !PENDING(h))
 #define IS_RECOVERY(h) (kind[history[h]] == recover)
 #define REMOVES(p, h) HAS(removed[history[p]], history[h])
-#define IS_SECOND_BOOTSTRAP(p, h) (REMOVES(h, p) && !COMMANDED(history[p]) && \
-    replaced[history[h]] != history[p] && replaced[history[h]] != EMPTY)
+#define IS_SECOND_BOOTSTRAP(p, h) (REMOVES(h, p) && !COMMANDED(history[p]) && replaced[history[h]] != history[p])
 
 /* A wrong clock can make any write look newer than the command. It can also make a write undatable, so no step has to
  * follow from a write that is older. */
@@ -116,7 +114,7 @@ byte ended_by[5] = EMPTY;
 
 /* Rule 5. A pending command has acknowledged nothing, so it may also give way to an earlier one of the same data. */
 #define LOSES_NOTHING(h, p) (history[h] == EMPTY || IS_OLDER(h, p) || (PENDING(h) && SERVES(p)) || !RULE(5, 1))
-#define MAY_JOIN(h, p) (HAS(expected[history[p]], h) && (VOTES(p) || !LIMIT(4)) && LOSES_NOTHING(h, p))
+#define MAY_JOIN(h, p) (HAS(expected[history[p]], h) && (VOTES(p) || !(PENDING(h) || LONE(h))) && LOSES_NOTHING(h, p))
 #define HAS_OWN_WRITES(h, p) (!PENDING(h) && (COMMANDED(history[p]) -> !IS_OLDER(h, p) : COMMANDED(history[h])))
 #define MAY_BECOME_LEARNER(h, p) (HAS(added[history[p]], h) && SERVES(p) && \
     (PENDING(h) -> overtaken[h] : !HAS_OWN_WRITES(h, p) || warned[h] || !RULE(5, 2)))
@@ -185,7 +183,7 @@ inline write(a, b) {
 inline stop(h, p) {
     REQUIRE(standing_side_serves, !STANDS(h) || excused[history[h]]);
     REQUIRE(quorum_goes_on, !SERVES(h) || PENDING(h) ||
-        (IS_RECOVERY(p) && (STANDS(p) || history[h] == BOOT || (LIMIT(1) && COMMANDED(replaced[history[p]])))));
+        (IS_RECOVERY(p) && (STANDS(p) || history[h] == BOOT || (LIMIT(1) && replaced[history[p]] != 0))));
     up[h] = false
 }
 
@@ -250,7 +248,7 @@ end: do
         printf("hosts %d and %d bootstrap\n", h, p); history[h] = BOOT; history[p] = BOOT }
     :: d_step { history[p] == BOOT && IS_RECOVERY(h) && (OVERTAKES(p, h) || DELAYS(p, h)) ->
         printf("host %d keeps host %d from serving\n", p, h);
-        REQUIRE(recovery_beats_empty, LIMIT(2) && replaced[history[h]] >= BOOT) }
+        REQUIRE(recovery_beats_empty, LIMIT(2) && replaced[history[h]] == BOOT) }
 #endif
 #ifdef REPLACE
     :: d_step { h == outcast && MEETS(h, p) && HAS_OWN_WRITES(h, p) && SHOWS_NO_LEARNER(p, h) ->

@@ -464,6 +464,7 @@ bool repair_note_conflict(const struct repair_log *log, unsigned flags, bool sel
     marks |= (flags & CORE_CONFLICT_WARNED) != 0 ? REPAIR_MARK_WARNED : 0;
     marks |= overtaken && !CANARY(OVERTAKEN_FORGOTTEN) ? REPAIR_MARK_OVERTAKEN : 0;
     marks |= restarts ? REPAIR_MARK_RECONSIDER : 0;
+    (void)repair_marks_clear(log, (flags & CORE_CONFLICT_UNWARNED) != 0 ? REPAIR_MARK_WARNED : 0);
     /* Without a mark, only a restored member asks its peers when it starts. */
     return (repair_marks_set(log, marks) == 0 && restarts) || overtaken;
 }

@@ -190,7 +190,8 @@ static const char *first_check_of_restore(const struct start_facts *facts)
         return "if this member was removed or replaced, stop and disable its service";
     }
     if (facts->takeover.objection == OBJECTION_UNKNOWN_AGE && facts->files.wal_intact) {
-        return "if the clock of this host or of the restored one is wrong, correct it, and this member joins";
+        return "if the clock of this host is wrong, correct it; if that of the restored host has changed, stop all "
+               "members and repeat the restore";
     }
     if (facts->pending || facts->files.empty) {
         return NULL;

@@ -125,12 +125,12 @@ def test_the_later_of_two_recoveries_wins(cluster, m1, m2, m3):
     check(cluster.put("b") > seen, "a revision was used twice")
     m2.stop()
     cluster.start(m1)
-    m2.begin()
-    check_equal("the exit status of the later one, started second", m2.process.wait(60), 1)
-    m1.stop()
     cluster.start(m2)
+    check_equal("the keys of the earlier one", cluster.keys(m1), ["a", "abandoned"])
+    check_equal("the keys of the later one, started second", cluster.keys(m2), ["a", "b"])
+    m1.stop()
     m3.begin()
-    cluster.wait_joined(m2, m3, voters=True)
+    cluster.wait_joined(m2, m3)
     supervise(cluster, ["a", "b"])
 
 

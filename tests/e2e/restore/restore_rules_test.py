@@ -1,4 +1,4 @@
-"""A restore or a recovery drops only writes from before its command ran, and one member never stops a quorum."""
+"""A restore or a recovery drops only writes from before its command ran, and a restore never stops a quorum."""
 
 import os
 import re
@@ -120,7 +120,12 @@ def test_an_abandoned_restore_stays_overtaken(cluster, m1, m2, m3):
     m1.begin()
     last_advice(m1, "the restore will not take effect")
     check("m2 has writes from after the restore" in m1.output(1), m1.output(1))
-    m2.kill()
+    check(not Path(m1.data, "member/restore-overtaken").exists(), "a clock has ended the restore for good")
+    cluster.start(m3)
+    cluster.keys(m2)
+    m1.begin()
+    last_advice(m1, "the restore will not take effect")
+    cluster.kill()
     m1.begin()
     advice = last_advice(m1, "the restore will not take effect")
     cluster.start(m2, m3)
@@ -134,23 +139,63 @@ def test_an_abandoned_restore_stays_overtaken(cluster, m1, m2, m3):
     start_in_order(cluster, m1, ["a"])
 
 
-def test_a_member_that_was_only_cut_off_stops_and_both_sides_keep_their_writes(cluster, m1, m2, m3):
+def serve_beside_the_old_cluster(cluster, m1, m2, m3):
     cluster.kill()
     check("This assumes" in done(m1, "restore", cluster.snapshot), "the command does not state its assumption")
     cluster.start(m1)
     cluster.put("lone")
     send(signal.SIGSTOP, m1)
     cluster.start(m2, m3)
+
+
+def test_a_member_that_was_only_cut_off_serves_and_both_sides_keep_their_writes(cluster, m1, m2, m3):
+    serve_beside_the_old_cluster(cluster, m1, m2, m3)
     cluster.put("c", at=m2)
     send(signal.SIGCONT, m1)
-    check("member replace m1" in last_advice(m1, "the restore will not take effect"), m1.output(1))
-    check(all("restarting the member" not in host.output(2000) for host in (m2, m3)), "the quorum was disturbed")
-    finding = r"(?s)without the writes that m1 accepted.*Severity: critical"
+    finding = r"(?s)2 different histories.*Severity: critical"
     wait_for("the finding", lambda: re.search(finding, cluster.ctl("status").out), pause=0.2)
+    wait_for("m1 to meet the leader", Path(m1.data, "member/restore-warned").exists)
+    check(all("restarting the member" not in host.output(2000) for host in cluster.members), "a member was disturbed")
+    check_equal("the keys of the restore", cluster.keys(m1), ["a", "lone"])
+    m1.stop()
     replace(cluster, m1, at=m2)
     check_equal("the keys", cluster.keys(m1), ["a", "b", "c"])
     aside = max(Path(m1.data, "damaged").glob("*Z"))
     check("lone" in run(KEDGEUTL, "diff", cluster.snapshot, aside).out, "the write of m1 was not kept")
+
+
+@slow
+def test_member_replace_does_not_drop_the_writes_that_follow_it(cluster, m1, m2, m3):
+    serve_beside_the_old_cluster(cluster, m1, m2, m3)
+    send(signal.SIGCONT, m1)
+    warned = Path(m1.data, "member/restore-warned")
+    wait_for("m1 to meet the leader", warned.exists)
+    wait_for("the replacement", lambda: cluster.ctl("member", "replace", "m1", "--no-wait", "--force", at=m2).status == 0, pause=0.5)
+    wait_for("m1 to see its learner", lambda: not warned.exists())
+    cluster.put("later", at=m1)
+    m1.stop()
+    cluster.start(m1)
+    check_equal("the keys", cluster.keys(m1), ["a", "later", "lone"])
+
+
+@slow
+def test_an_idle_cluster_that_has_served_beside_a_restore_is_not_rolled_back(cluster, m1, m2, m3):
+    serve_beside_the_old_cluster(cluster, m1, m2, m3)
+
+    def status():
+        return cluster.said("endpoint", "status", at=m2)[0]["Status"]
+
+    before = status()
+    send(signal.SIGCONT, m1)
+    for host in (m2, m3):
+        wait_logged(host, "not joining a restored cluster")
+    wait_for("the empty transaction", lambda: status()["raftAppliedIndex"] > before["raftAppliedIndex"])
+    cluster.keys(m3)
+    cluster.kill(m2, m3)
+    cluster.start(m2, m3)
+    for host in (m2, m3):
+        check_equal(f"the keys of {host.name}", cluster.keys(host), ["a", "b"])
+    check_equal("the revision", status()["header"]["revision"], before["header"]["revision"])
 
 
 @slow

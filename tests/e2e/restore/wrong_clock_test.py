@@ -9,7 +9,7 @@ from harness.init_cluster import InitCluster, done
 from harness.preload import library
 from harness.programs import environment, said
 from harness.subjects.archive import next_second
-from harness.subjects.restore import MAJORITY, last_advice, listen, prepare, start_in_order
+from harness.subjects.restore import MAJORITY, check_whole, last_advice, listen, prepare, start_in_order, wait_logged
 from harness.tally import check_equal, wait_for
 
 
@@ -57,3 +57,25 @@ def test_a_restore_on_a_fast_clock_drops_no_later_write(shifted):
     m2.kill()
     done(m1, "restore", MAJORITY, cluster.snapshot, env=environment(**m1.environment))
     start_in_order(cluster, m1, ["a"])  # an offset alone does no harm
+
+
+@pytest.mark.slow("a fixed seed of the recovery matrix runs the same decision")
+@pytest.mark.parametrize("behind", [1, 2])
+def test_a_clock_that_is_behind_only_delays_a_join(shifted, behind):
+    cluster = prepare(InitCluster())
+    m1, *others = cluster.members
+    cluster.kill()
+    done(m1, "restore", MAJORITY, cluster.snapshot)
+    listen(m1)
+    for host in others[:behind]:
+        host.environment = shifted(-3600)
+        host.begin()
+        wait_logged(host, "if the clock of this host")
+    for host in others[behind:]:
+        cluster.start(host)
+        check_equal("the keys", cluster.keys(host), ["a"])
+    for host in others[:behind]:
+        host.kill()
+        host.environment = {}
+        host.begin()
+    check_whole(cluster, ["a"])

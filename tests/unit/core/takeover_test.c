@@ -164,6 +164,33 @@ static void test_a_clock_only_delays(void **state)
     assert_int_equal(decide(true, lone(0, true), old(1, -BEFORE_MS), NULL).outcome, TAKEOVER_NONE);
 }
 
+static void test_a_clock_that_was_set_forward_leaves_the_time_of_the_command_open(void **state)
+{
+    (void)state;
+    enum { STEP_MS = 3600000 };
+    const struct takeover_state stepped = {.command_ms = NOW_MS - STEP_MS - COMMAND_AGE_MS,
+                                           .set_back_ms = takeover_set_back_ms(0, STEP_MS)};
+    const Kedgepb__Standing *described = takeover_describe(&stepped, NULL, 1, 1, NOW_MS, &arena)->standing;
+    Kedgepb__History *restore = restored(0);
+    restore->standing->command_age_ms = described->command_age_ms;
+    restore->standing->command_margin_ms = described->command_margin_ms;
+    assert_int_equal(decide(false, old(1, STEP_MS + BEFORE_MS), restore, NULL).outcome, TAKEOVER_JOIN);
+    assert_int_equal(decide(false, old(1, BEFORE_MS), restore, NULL).outcome, TAKEOVER_UNSURE);
+    assert_int_equal(decide(false, old(1, AFTER_MS), restore, NULL).objection, OBJECTION_LATER_WRITES);
+}
+
+static void test_a_pending_restore_does_not_give_way_to_a_learner_without_a_leader(void **state)
+{
+    (void)state;
+    Kedgepb__History *learner = restored(1);
+    learner->standing->pending = false;
+    learner->standing->command_age_ms = AFTER_MS;
+    learner->standing->places[1] = KEDGEPB__STANDING__PLACE__LEARNER;
+    assert_int_equal(decide(false, restored(0), learner, NULL).outcome, TAKEOVER_NONE);
+    assert_int_equal(decide(false, old(2, BEFORE_MS), learner, NULL).outcome, TAKEOVER_JOIN);
+    assert_int_equal(decide(false, restored(0), serving(learner), NULL).outcome, TAKEOVER_JOIN);
+}
+
 static void test_whom_a_recovery_dismisses(void **state)
 {
     (void)state;
@@ -292,6 +319,8 @@ int main(void)
         cmocka_unit_test(test_a_majority_needs_the_same_voters_and_a_higher_revision),
         cmocka_unit_test(test_only_a_leader_overtakes_a_pending_restore),
         cmocka_unit_test(test_a_clock_only_delays),
+        cmocka_unit_test(test_a_clock_that_was_set_forward_leaves_the_time_of_the_command_open),
+        cmocka_unit_test(test_a_pending_restore_does_not_give_way_to_a_learner_without_a_leader),
         cmocka_unit_test(test_whom_a_recovery_dismisses),
         cmocka_unit_test(test_no_member_overtakes_the_recovery_that_stops_it),
         cmocka_unit_test(test_only_a_current_list_proves_that_no_learner_waits),
