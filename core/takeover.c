@@ -268,12 +268,19 @@ bool takeover_dismisses(const Kedgepb__History *recovery, const Kedgepb__History
     return !command->pending && (!is_choice || member->standing->source != 0);
 }
 
+/* Hosts that have lost their disks start an empty cluster. One that continues the restored data has at least its revision. */
+static bool is_second_bootstrap(const Kedgepb__History *peer, const Kedgepb__Standing *restore)
+{
+    return peer->origin == KV_LINEAGE_BOOTSTRAP && peer->id != restore->replaced &&
+           peer->revision < restore->restored_revision;
+}
+
 /* Why a pending restore must not serve. Only a leader ends it, because that evidence needs no clock. */
 static struct takeover_verdict obstacle(const struct takeover_facts *f, const struct takeover_party *peer)
 {
     const char *name = peer->description->name;
-    const bool is_dismissed = takeover_dismisses(f->own.description, peer->description, peer->is_removed);
-    if (leads_others(&f->own) || (is_dismissed && (f->running || peer->description->id != 0))) {
+    if (leads_others(&f->own) || takeover_dismisses(f->own.description, peer->description, peer->is_removed) ||
+        is_second_bootstrap(peer->description, standing(&f->own))) {
         return (struct takeover_verdict){0};
     }
     const bool are_equals = standing(peer)->pending && standing(&f->own)->has_quorum && !leads_others(peer);

@@ -266,7 +266,9 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
             sources[known.peer_count] = reply;
             struct takeover_party *peer = &peers[known.peer_count++];
             *peer = party_of(start, reply);
-            peer->is_removed = start->kv != NULL && kv_member_removed(start->kv, reply->status.member_id);
+            const uint64_t id =
+                reply->has_status ? reply->status.member_id : reply->members[0].id; /* etcd tells none */
+            peer->is_removed = start->kv != NULL && kv_member_removed(start->kv, id);
             start->survey_marks |= marks_for(start, &known.own, peer, reply);
             facts->own_writes |=
                 takeover_place(peer->description, known.own.description) == KEDGEPB__STANDING__PLACE__ADDED &&

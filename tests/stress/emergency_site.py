@@ -330,6 +330,8 @@ class Site:
         outcome.old_data_served = any(write.on_old_data for write in others)
         outcome.empty_cluster_served = any(not write.on_old_data for write in others)
         for host in writes if not self.is_etcd else []:
+            if host.program == released("0.2.0"):
+                continue  # that release joins any restore that expects it, which docs/reference/restore.md lists as a limit
             if unread := {write.key for write in writes[host] if not write.chosen} - reads.get(host, set()):
                 outcome.set_aside[host.name] = unread - keys_in(f"{host.data}/member")
         self.note(f"{outcome.summary()}: {' '.join(host.name + '*' * probes[host].chosen for host in reads)}")

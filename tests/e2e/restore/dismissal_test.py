@@ -73,7 +73,8 @@ def test_members_with_later_writes_wait_whoever_is_down_and_can_be_recovered(clu
     m2.kill()
     done(m2, "recover", "--force")
     cluster.start(m2)
-    cluster.start(m1, m3)
+    m3.wait_ready()
+    cluster.start(m1)
     check_whole(cluster, ["a", "b", "old"])
 
 
@@ -152,8 +153,8 @@ def test_a_later_forced_start_is_not_dismissed(cluster, m1, m2):
     cluster.start(m1)
     cluster.put("later", at=m1)
     send(signal.SIGCONT, m2)
-    for host in (m1, m2):
-        wait_logged(host, "a different history")
+    wait_logged(m1, "a different history")
+    wait_logged(m2, "not joining a restored cluster")
     check_equal("the keys of m1", cluster.keys(m1), ["a", "b", "later", "recovered"])
     check_equal("the keys of m2", cluster.keys(m2), ["a", "b", "forced"])
 

@@ -340,7 +340,7 @@ def test_a_voter_that_never_started_does_not_block_a_restore(cluster, m1):
         cluster.keys(host)
     for host in cluster.members:
         host.stop()
-    check("Left out" in done(m1, "restore", MAJORITY, cluster.snapshot), "m4 is expected")
+    check("is left out" in done(m1, "restore", MAJORITY, cluster.snapshot), "m4 is expected")
     start_in_order(cluster, m1, ["a"])
 
 

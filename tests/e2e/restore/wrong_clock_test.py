@@ -9,7 +9,7 @@ from harness.init_cluster import InitCluster, done
 from harness.preload import library
 from harness.programs import environment, said
 from harness.subjects.archive import next_second
-from harness.subjects.restore import MAJORITY, check_whole, last_advice, listen, prepare, start_in_order, wait_logged
+from harness.subjects.restore import MAJORITY, check_whole, listen, prepare, start_in_order, wait_logged
 from harness.tally import check_equal, wait_for
 
 
@@ -53,8 +53,8 @@ def test_a_restore_on_a_fast_clock_drops_no_later_write(shifted):
     m1.environment = shifted(3600)
     listen(m1)
     m2.begin()
-    last_advice(m1, "the restore will not take effect")
-    m2.kill()
+    wait_logged(m2, "m2 has writes from after the restore")
+    cluster.kill()
     done(m1, "restore", MAJORITY, cluster.snapshot, env=environment(**m1.environment))
     start_in_order(cluster, m1, ["a"])  # an offset alone does no harm
 

@@ -222,7 +222,21 @@ static void test_no_member_overtakes_the_recovery_that_stops_it(void **state)
                            *unknown = serving(with_history(old(1, AFTER_MS), 0, KV_LINEAGE_LEGACY));
     assert_int_equal(decide(false, recovery(0, true), second, NULL).outcome, TAKEOVER_NONE);
     assert_int_equal(decide(true, recovery(0, true), unknown, NULL).outcome, TAKEOVER_NONE);
-    assert_int_equal(decide(false, recovery(0, true), unknown, NULL).outcome, TAKEOVER_OVERTAKEN);
+    assert_int_equal(decide(false, recovery(0, true), unknown, NULL).outcome, TAKEOVER_NONE);
+    assert_int_equal(decide(false, lone(0, true), unknown, NULL).outcome, TAKEOVER_OVERTAKEN);
+}
+
+static void test_an_empty_cluster_does_not_overtake_a_restore(void **state)
+{
+    (void)state;
+    Kedgepb__History *restore = lone(0, true),
+                     *second = serving(with_history(old(1, AFTER_MS), 2, KV_LINEAGE_BOOTSTRAP));
+    restore->standing->restored_revision = 100;
+    second->revision = 99;
+    assert_int_equal(decide(false, restore, second, NULL).outcome, TAKEOVER_NONE);
+    assert_int_equal(decide(false, restore, serving(old(1, AFTER_MS)), NULL).outcome, TAKEOVER_OVERTAKEN);
+    second->revision = 100;
+    assert_int_equal(decide(false, restore, second, NULL).outcome, TAKEOVER_OVERTAKEN);
 }
 
 static void test_only_a_current_list_proves_that_no_learner_waits(void **state)
@@ -321,6 +335,7 @@ int main(void)
         cmocka_unit_test(test_a_clock_only_delays),
         cmocka_unit_test(test_a_clock_that_was_set_forward_leaves_the_time_of_the_command_open),
         cmocka_unit_test(test_a_pending_restore_does_not_give_way_to_a_learner_without_a_leader),
+        cmocka_unit_test(test_an_empty_cluster_does_not_overtake_a_restore),
         cmocka_unit_test(test_whom_a_recovery_dismisses),
         cmocka_unit_test(test_no_member_overtakes_the_recovery_that_stops_it),
         cmocka_unit_test(test_only_a_current_list_proves_that_no_learner_waits),

@@ -117,7 +117,7 @@ static void test_streams_are_refused_in_etcds_order_and_words(void **state)
     dialogue(bed, "GET /raft/stream/message/xyz HTTP/1.1\r\n" GOOD "\r\n",
              ERROR("404 Not Found", STREAM, "13", "invalid from"));
     dialogue(bed, "GET /raft/stream/message/8 HTTP/1.1\r\n" GOOD "\r\n",
-             ERROR("410 Gone", STREAM, "15", "removed member"));
+             ERROR("410 Gone", STREAM "X-Kedge-Conflict: 0100000000000000\r\n", "15", "removed member"));
     dialogue(bed, "GET /raft/stream/message/9 HTTP/1.1\r\n" GOOD "\r\n",
              ERROR("404 Not Found", STREAM, "23", "error sender not found"));
     peer_add(A->transport, 9, "http://127.0.0.1:9");
