@@ -385,7 +385,8 @@ static struct start_decision decide_damaged(const struct start_facts *f)
 }
 
 /* Refuses to force a new cluster while the old one has a quorum, which would be stopped and may have later writes, or
- * while a restore expects this member. A copy of the data that is started under other peer URLs is allowed, because it takes no member's place. */
+ * while a restore expects this member. A copy of the data that is started under other peer URLs is allowed, because it
+ * takes no member's place. */
 static struct start_decision force(const struct start_facts *f)
 {
     const struct survey *survey = &f->survey;

@@ -13,6 +13,16 @@ static const char *const open_paths[] = {"/members", "/version", "/kedge/repair/
 
 /* --- descriptions, in hexadecimal --------------------------------------------------------------------------------- */
 
+const char *peer_description_text(struct bytes description, struct arena *arena)
+{
+    char *text = arena_zalloc(arena, 2 * description.len + 1);
+    for (size_t i = 0; i < description.len; i++) {
+        text[2 * i] = "0123456789abcdef"[description.data[i] >> 4];
+        text[2 * i + 1] = "0123456789abcdef"[description.data[i] & 15];
+    }
+    return text;
+}
+
 /* NULL if the owner gives none. */
 static const char *describe(const struct peer_transport *t, struct arena *arena)
 {
@@ -21,11 +31,7 @@ static const char *describe(const struct peer_transport *t, struct arena *arena)
     }
     struct buffer description = {0};
     t->config.events->describe(t->config.owner, &description);
-    char *text = arena_zalloc(arena, 2 * description.len + 1);
-    for (size_t i = 0; i < description.len; i++) {
-        text[2 * i] = "0123456789abcdef"[description.data[i] >> 4];
-        text[2 * i + 1] = "0123456789abcdef"[description.data[i] & 15];
-    }
+    const char *text = peer_description_text(buffer_bytes(&description), arena);
     buffer_free(&description);
     return text;
 }

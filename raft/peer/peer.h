@@ -238,6 +238,7 @@ bool peer_handle(void *owner, struct http1_request *request);
 
 /* Adds the description of this member's history to the response, as PEER_DESCRIPTION_HEADER. */
 void peer_describe(const struct peer_transport *t, struct http1_request *request);
+const char *peer_description_text(struct bytes description, struct arena *arena); /* as that header's value */
 /* Decodes that header's value into `out`. The result is empty if the value is invalid. */
 struct bytes peer_description(struct bytes text, uint8_t out[PEER_DESCRIPTION_BYTES]);
 

@@ -156,13 +156,8 @@ static const char *notice_header(const struct config *config, struct start *star
     notice.config_file = absolute(arena, config->config_file);
     notice.data_dir = absolute(arena, config->data_dir);
     notice.wal_dir = absolute(arena, config->wal_dir);
-    const struct bytes packed = pb_pack(&notice.base, arena);
-    char *text = arena_zalloc(arena, 2 * packed.len + 1);
-    for (size_t i = 0; i < packed.len; i++) {
-        text[2 * i] = "0123456789abcdef"[packed.data[i] >> 4];
-        text[2 * i + 1] = "0123456789abcdef"[packed.data[i] & 15];
-    }
-    return arena_printf(arena, REPAIR_HOLDER_HEADER ": %s\r\n", text);
+    return arena_printf(arena, REPAIR_HOLDER_HEADER ": %s\r\n",
+                        peer_description_text(pb_pack(&notice.base, arena), arena));
 }
 
 void peer_client_announce(const struct config *config, struct start *start)

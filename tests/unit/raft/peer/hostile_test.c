@@ -117,7 +117,9 @@ static void test_streams_are_refused_in_etcds_order_and_words(void **state)
     dialogue(bed, "GET /raft/stream/message/xyz HTTP/1.1\r\n" GOOD "\r\n",
              ERROR("404 Not Found", STREAM, "13", "invalid from"));
     dialogue(bed, "GET /raft/stream/message/8 HTTP/1.1\r\n" GOOD "\r\n",
-             ERROR("410 Gone", STREAM "X-Kedge-Conflict: 0100000000000000\r\n", "15", "removed member"));
+             "HTTP/1.1 410 Gone\r\n" STREAM "X-Etcd-Cluster-Id: " CLUSTER "\r\nX-Kedge-Conflict: 0100000000000000\r\n"
+             "X-Content-Type-Options: nosniff\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: "
+             "15\r\n\r\nremoved member\n");
     dialogue(bed, "GET /raft/stream/message/9 HTTP/1.1\r\n" GOOD "\r\n",
              ERROR("404 Not Found", STREAM, "23", "error sender not found"));
     peer_add(A->transport, 9, "http://127.0.0.1:9");
