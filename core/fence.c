@@ -15,6 +15,22 @@
 #define RECONSIDER_ELECTIONS 10
 #define DELIVERY_MS 1000 /* with an election timeout: how long a description may have been on its way */
 
+/* A leader keeps its role for a while after it has lost its followers, and so does one that was paused. */
+static bool has_quorum(const struct core *core)
+{
+    size_t count, connected = 0;
+    const struct kv_member *members = kv_members(core->kv, &count);
+    if (core->leader != core->config.member_id) {
+        return core->leader != RAFT_NONE && members_active_since(core, core->leader) != 0 && !propose_is_held(core);
+    }
+    for (size_t i = 0; i < count; i++) {
+        connected +=
+            !members[i].learner && (members[i].id == core->leader ||
+                                    (members_active_since(core, members[i].id) != 0 && !propose_is_held(core)));
+    }
+    return connected > kv_voter_count(core->kv) / 2;
+}
+
 /* --- the identity ------------------------------------------------------------------------------------------------- */
 
 void fence_init(struct core *core)
@@ -78,6 +94,9 @@ void fence_slice(struct core *core)
     if (core->stopping) {
         return;
     }
+    if (core->now_ms >= fence->quorum_ms + core->config.heartbeat_ms && has_quorum(core)) {
+        fence->quorum_ms = core->now_ms;
+    }
     uint64_t history = kv_history_of(core->kv, fence->history, core->config.member_id);
     if (history != fence->history && fence_caught_up(core)) {
         fence->history = history;
@@ -100,22 +119,6 @@ bool fence_holds_clients(const struct core *core)
 }
 
 /* --- describing the history --------------------------------------------------------------------------------------- */
-
-/* A leader keeps its role for a while after it has lost its followers, and so does one that was paused. */
-static bool has_quorum(const struct core *core)
-{
-    size_t count, connected = 0;
-    const struct kv_member *members = kv_members(core->kv, &count);
-    if (core->leader != core->config.member_id) {
-        return core->leader != RAFT_NONE && members_active_since(core, core->leader) != 0 && !propose_is_held(core);
-    }
-    for (size_t i = 0; i < count; i++) {
-        connected +=
-            !members[i].learner && (members[i].id == core->leader ||
-                                    (members_active_since(core, members[i].id) != 0 && !propose_is_held(core)));
-    }
-    return connected > kv_voter_count(core->kv) / 2;
-}
 
 static void describe_self(const struct core *core, Kedgepb__History *out, struct arena *arena)
 {
@@ -148,6 +151,10 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
     out->standing->corrupt = core->restart != NULL && core->cannot_rebuild;
     out->standing->has_quorum = has_quorum(core);
     out->has_leader &= raft_status(core->raft).voter || has_quorum(core); /* only a voter times out on its leader */
+    if (core->fence.quorum_ms != 0) {
+        out->standing->quorum_age_ms =
+            (int64_t)(core->now_ms - core->fence.quorum_ms) + (propose_wall_now_ms(core) - core->wall_ms) + 1;
+    }
     out->standing->list_may_lag = !raft_status(core->raft).conf_is_current;
     out->standing->empty =
         !out->standing->pending && out->revision <= 1 && raft_term_at(core->raft, raft_last_index(core->raft)) <= 1;
@@ -250,9 +257,9 @@ static unsigned react(struct core *core, const Kedgepb__History *own, const Kedg
     struct fence *fence = &core->fence;
     const int64_t now_ms = propose_wall_now_ms(core);
     struct takeover_party *peer = arena_alloc(arena, sizeof *peer);
-    *peer = (struct takeover_party){other, now_ms - DELIVERY_MS - core->config.election_ms, now_ms,
-                                    kv_member_removed(core->kv, other->member_id)};
-    const struct takeover_party self = {own, now_ms, now_ms, false};
+    *peer = takeover_party_of(other, now_ms - DELIVERY_MS - core->config.election_ms, now_ms);
+    peer->is_removed = kv_member_removed(core->kv, other->member_id);
+    const struct takeover_party self = takeover_party_of(own, now_ms, now_ms);
     const bool alone = fence->takeover.command_ms != 0 && own->voters == 1 && raft_status(core->raft).voter;
     const bool may_restart = core->config.self_heal != SELF_HEAL_OFF && core->now_ms >= fence->reconsider_ms;
     *verdict = takeover_decide(&(struct takeover_facts){.own = self,

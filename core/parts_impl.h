@@ -409,6 +409,7 @@ struct fence {
     struct takeover_state takeover;
     int64_t clock_base_ms;  /* the wall clock minus the monotonic one, when this run started */
     struct core_own own;    /* the write that shows that this cluster has served beside a restore */
+    uint64_t quorum_ms;     /* when it last had a quorum, to within a heartbeat; 0 = not in this run */
     uint64_t reconsider_ms; /* no restart for a restore before this time */
     bool warned;            /* CORE_CONFLICT_WARNED was reported */
     struct fence_conflict {

@@ -4,6 +4,7 @@
 #include "base/canary.h"
 #include "base/text/escape.h"
 #include "kv/cluster/lineage.h"
+#include "raft/wal/takeover_file.h"
 
 #define MAX_AGE_MS (INT64_MAX >> 2)
 
@@ -81,10 +82,24 @@ static bool has_later_writes(const struct takeover_party *peer, const struct tak
     return !standing(peer)->pending && compare_ages(peer, restore) == OBJECTION_LATER_WRITES;
 }
 
+/* A cluster that was cut off from the command keeps its data, also if it is idle and between two leaders. */
+static bool has_served_since(const struct takeover_party *member, const struct takeover_party *restore)
+{
+    const int64_t age_ms = standing(member)->quorum_age_ms, command_ms = takeover_command_ms(restore);
+    const int64_t later_by_ms = is_age(age_ms > 0, age_ms) && command_ms != 0
+                                    ? member->from_ms - age_ms - command_ms - (restore->until_ms - restore->from_ms)
+                                    : 0;
+    return later_by_ms > 0 && later_by_ms > standing(restore)->command_margin_ms;
+}
+
 bool takeover_has_own_writes(const struct takeover_party *member, const struct takeover_party *peer)
 {
-    if (same_history(member, peer) || standing(member)->empty || standing(member)->pending) {
+    const uint64_t replaced = standing(member)->replaced;
+    if (same_history(member, peer) || standing(member)->empty) {
         return false;
+    }
+    if (standing(member)->pending) { /* it may have been restored from its own files */
+        return replaced != 0 && peer->description->id != 0 && peer->description->id != replaced;
     }
     if (takeover_command_ms(peer) != 0) {
         return compare_ages(member, peer) != OBJECTION_NONE;
@@ -163,6 +178,14 @@ static bool leaves_quorum(const Kedgepb__History *own, const Kedgepb__History *r
     return own->voters > quorum && dispensable >= quorum;
 }
 
+/* A recovery continues one history. It is no decision against another restore that stands, unless it knew of one. */
+static bool is_rival(const Kedgepb__History *own, const struct takeover_party *recovery)
+{
+    return standing(recovery)->recovered && (standing(recovery)->source & TAKEOVER_SOURCE_OVERRULES) == 0 &&
+           !recovery->removes && own->id != standing(recovery)->replaced && own->standing->source != 0 &&
+           !own->standing->pending && !own->standing->learner && !own->standing->empty;
+}
+
 static struct takeover_verdict own_objection(const struct takeover_facts *f, const struct takeover_party *restore)
 {
     const Kedgepb__History *own = f->own.description;
@@ -171,8 +194,11 @@ static struct takeover_verdict own_objection(const struct takeover_facts *f, con
                       own->name);
     }
     const enum takeover_objection by_age = compare_ages(&f->own, restore);
-    if (own->has_leader && by_age != OBJECTION_LATER_WRITES) {
+    if ((own->has_leader || has_served_since(&f->own, restore)) && by_age != OBJECTION_LATER_WRITES) {
         return object(restore, CANARY(RESTORE_STOPS_QUORUM) ? OBJECTION_NONE : OBJECTION_LEADER, own->name);
+    }
+    if (is_rival(own, restore)) {
+        return object(restore, OBJECTION_OTHER_RESTORE, own->name);
     }
     if (by_age != OBJECTION_NONE || own->standing->empty || own->standing->pending || !standing(restore)->pending ||
         restore->description->voters == 1) {
@@ -209,7 +235,7 @@ static enum takeover_objection peer_objection(const struct takeover_facts *f, co
     if (!is_witness && has_later_writes(peer, restore)) {
         return OBJECTION_LATER_WRITES;
     }
-    return standing(peer)->has_quorum ? OBJECTION_LEADER : OBJECTION_NONE;
+    return standing(peer)->has_quorum || has_served_since(peer, restore) ? OBJECTION_LEADER : OBJECTION_NONE;
 }
 
 static struct takeover_verdict consider(const struct takeover_facts *f, const struct takeover_party *restore)
@@ -233,8 +259,7 @@ static struct takeover_verdict best_offer(const struct takeover_facts *f)
     for (const struct takeover_party *peer = f->peers; peer < f->peers + f->peer_count; peer++) {
         /* The voter that such a learner has lost may be giving way to this member. */
         const bool is_orphan =
-            (f->alone || standing(&f->own)->pending) && !standing(peer)->has_quorum &&
-            takeover_place(peer->description, peer->description) == KEDGEPB__STANDING__PLACE__LEARNER;
+            (f->alone || standing(&f->own)->pending) && standing(peer)->learner && !standing(peer)->has_quorum;
         if (!same_history(peer, &f->own) && !is_orphan &&
             takeover_place(peer->description, f->own.description) == KEDGEPB__STANDING__PLACE__EXPECTED) {
             const struct takeover_verdict verdict = consider(f, peer);
@@ -247,11 +272,12 @@ static struct takeover_verdict best_offer(const struct takeover_facts *f)
 /* --- stopping ----------------------------------------------------------------------------------------------------- */
 
 /* A forced start and `snapshot restore` keep old member IDs, but they are an operator's choice too. etcd stops at the
- * first 410, so a pending recovery cannot spare a member without a history ID. */
+ * first 410, so a pending recovery cannot spare a member without a history ID. A learner cannot tell whether its leader
+ * is still pending. */
 bool takeover_dismisses(const Kedgepb__History *recovery, const Kedgepb__History *member, bool is_removed)
 {
     const Kedgepb__Standing *command = recovery->standing;
-    if (!command->recovered || !is_removed || (member->id != 0 && member->id == recovery->id) ||
+    if (!command->recovered || command->learner || !is_removed || (member->id != 0 && member->id == recovery->id) ||
         CANARY(RECOVERY_DISMISSES_NOBODY)) {
         return false;
     }

@@ -59,8 +59,16 @@ Kedgepb__Standing__Place takeover_place(const Kedgepb__History *lister, const Ke
 struct takeover_party {
     const Kedgepb__History *description;
     int64_t from_ms, until_ms;
-    bool is_removed; /* for a peer: this member's cluster lists the peer's ID as removed */
+    /* For a peer. */
+    bool is_removed; /* this member's cluster lists the peer's ID as removed */
+    bool removes;    /* the reverse; only the start procedure knows it */
 };
+
+static inline struct takeover_party takeover_party_of(const Kedgepb__History *description, int64_t from_ms,
+                                                      int64_t until_ms)
+{
+    return (struct takeover_party){.description = description, .from_ms = from_ms, .until_ms = until_ms};
+}
 
 struct takeover_facts {
     struct takeover_party own;

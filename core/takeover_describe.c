@@ -148,8 +148,8 @@ Kedgepb__History *takeover_describe(const struct takeover_state *state, const st
     standing->replaced = state->replaced;
     if (kv != NULL) {
         const struct kv_member *self = kv_member(kv, member_id);
-        /* A learner cannot tell whether its leader is still pending. */
-        standing->recovered = kv_member_removed(kv, cluster_id) && self != NULL && !self->learner;
+        standing->learner = self == NULL || self->learner;
+        standing->recovered = kv_member_removed(kv, cluster_id);
         out->origin = kv_lineage(kv)->origin;
         out->revision = kv_revision(kv);
         standing->restored_revision = state->command_ms != 0 ? kv_lineage(kv)->fork_revision : 0;

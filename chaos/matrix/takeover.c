@@ -141,6 +141,7 @@ static void take_over(struct site *site, const struct source *source, bool requi
                                                .history = requires_majority ? random_next(&t->random) | 1 : 0,
                                                .replaced = takeover_replaced(found),
                                                .dismisses = recovers != INCARNATION_NONE,
+                                               .overrules = takeover_site_has_met_other(found),
                                                .founders = takeover_founders(&site->settings, &site->arena),
                                                .founder_count = site->settings.initial_count,
                                                .completes_members = found->members_from_flags && requires_majority};

@@ -221,7 +221,7 @@ static unsigned choice_advice(const struct start_facts *f)
 /* A learner for this member may be left over from before its restore. That is no decision against the restore. */
 static bool may_become_learner(const struct start_facts *f)
 {
-    return f->pending ? is_overtaken(f) : !keeps_writes(f);
+    return (!f->pending || is_overtaken(f)) && !keeps_writes(f);
 }
 
 /* A member whose data is intact runs, unless the rules of a restore forbid that. */

@@ -197,7 +197,7 @@ struct takeover_party start_describe_self(struct start *start)
     own->id = files->empty && !files->has_wal ? 0 : files->history;
     own->name = takeover_name(start->settings.self.name, own->member_id, &start->arena);
     own->standing->empty = files->empty && !own->standing->pending;
-    return (struct takeover_party){own, now_ms, now_ms, false};
+    return takeover_party_of(own, now_ms, now_ms);
 }
 
 /* etcd and 0.2.0 send no standing. etcd does not even name its leader, so a majority that responds counts as one. */
@@ -230,8 +230,7 @@ static unsigned marks_for(const struct start *start, const struct takeover_party
     if (!files->has_wal) {
         return 0;
     }
-    const bool is_removed = reply->status.removed && reply->cluster_id == files->self.cluster_id;
-    const bool is_dismissed = takeover_dismisses(peer->description, own->description, is_removed);
+    const bool is_dismissed = takeover_dismisses(peer->description, own->description, peer->removes);
     const bool has_writes = (files->marks & REPAIR_MARK_KEEP) != 0 || takeover_has_own_writes(own, peer);
     const bool is_warned = has_writes && takeover_has_no_learner(peer->description, own->description);
     return (is_dismissed ? REPAIR_MARK_DISMISSED : 0) | (is_warned ? REPAIR_MARK_WARNED : 0);
@@ -269,6 +268,7 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
             const uint64_t id =
                 reply->has_status ? reply->status.member_id : reply->members[0].id; /* etcd tells none */
             peer->is_removed = start->kv != NULL && kv_member_removed(start->kv, id);
+            peer->removes = reply->status.removed && reply->cluster_id == facts->files.self.cluster_id;
             start->survey_marks |= marks_for(start, &known.own, peer, reply);
             facts->own_writes |=
                 takeover_place(peer->description, known.own.description) == KEDGEPB__STANDING__PLACE__ADDED &&

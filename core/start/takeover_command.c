@@ -240,6 +240,12 @@ uint64_t takeover_replaced(const struct takeover_site *site)
     return is_unused ? site->earlier.replaced : site->history;
 }
 
+bool takeover_site_has_met_other(const struct takeover_site *site)
+{
+    return (site->marks &
+            (REPAIR_MARK_DISMISSED | REPAIR_MARK_CONFLICT | REPAIR_MARK_DIVERGED | REPAIR_MARK_OVERTAKEN)) != 0;
+}
+
 uint64_t *takeover_founders(const struct start_settings *settings, struct arena *arena)
 {
     uint64_t *ids = arena_alloc(arena, (settings->initial_count + 1) * sizeof *ids);

@@ -62,6 +62,8 @@ const char *takeover_other_majority(const struct takeover_site *site, const stru
                                     const char *later_urls, struct arena *arena);
 /* The history that this host must not join again. A restore that nothing has followed passes its own on. */
 uint64_t takeover_replaced(const struct takeover_site *site);
+/* Whether the member has met another history, so that a recovery here is the operator's choice between them. */
+bool takeover_site_has_met_other(const struct takeover_site *site);
 /* The IDs that the members of --initial-cluster take when they bootstrap, in that order. */
 uint64_t *takeover_founders(const struct start_settings *settings, struct arena *arena);
 /* A Raft term above any that a client can have seen. */

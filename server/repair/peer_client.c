@@ -62,9 +62,9 @@ static void read_status(const struct ask_request *request, int64_t asked_ms, str
     if (reply->has_status) {
         const struct bytes description =
             peer_description(ask_header(request, PEER_DESCRIPTION_HEADER), arena_alloc(arena, PEER_DESCRIPTION_BYTES));
-        reply->party = (struct takeover_party){
+        reply->party = takeover_party_of(
             (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, description, arena, NULL), asked_ms,
-            clock_wall_ns() / 1000000 + 1, false};
+            clock_wall_ns() / 1000000 + 1);
         reply->status = (struct core_repair_status){
             .member_id = ask_number(request, REPAIR_MEMBER_HEADER),
             .applied = ask_number(request, REPAIR_APPLIED_HEADER),

@@ -244,10 +244,33 @@ static const char *replace(struct member *member, const struct start *start)
                         is_other_history ? ", which gives up this member's data and moves it to damaged/" : "");
 }
 
+/* A restore may expect this member at its old address. Adding it again would add a voter that cannot start. NULL if the
+ * cluster has no such place. */
+static const char *update_place(struct member *member, const struct start *start)
+{
+    const struct survey *survey = &start->facts.survey;
+    for (size_t i = 0; survey->self == NULL && i < survey->member_count; i++) {
+        const struct kv_member *place = &survey->members[i];
+        if (place->client_url_count == 0 && strcmp(place->name, member->config->name) == 0) {
+            const char *urls = url_list_text(&member->arena, &start->settings.self.peer_urls);
+            return arena_printf(
+                &member->arena,
+                "the cluster expects this member at another address: run `kedgectl member update %" PRIx64
+                " --peer-urls=%s`, and start this member again",
+                place->id, shell_quote(&member->arena, urls));
+        }
+    }
+    return NULL;
+}
+
 static const char *rejoin(struct member *member, const struct start *start)
 {
     const struct start_facts *facts = &start->facts;
     const struct survey *survey = &facts->survey;
+    const char *update = update_place(member, start);
+    if (update != NULL) {
+        return update;
+    }
     uint64_t id = facts->files.configured_id != 0 ? facts->files.configured_id : facts->files.self.node_id;
     if (survey->members != NULL) {
         /* The ID in the files may be that of another member, whose database was copied here. */
@@ -405,6 +428,10 @@ static const char *discovery_error(struct member *member, const struct start *st
     struct arena *arena = &member->arena;
     const struct survey *survey = &start->facts.survey;
     const char *twin = config_duplicate_name_advice(config);
+    const char *update = start->facts.files.damage == START_EMPTY ? update_place(member, start) : NULL;
+    if (update != NULL) {
+        return arena_printf(arena, "%s; %s", start->why, update);
+    }
     switch (start->decision.reason) {
     case START_BAD_FLAGS:
         return start->why;

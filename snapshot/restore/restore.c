@@ -9,6 +9,7 @@
 #include "kv/cluster/lineage.h"
 #include "kv/recovery/as_of_revision.h"
 #include "kv/recovery/validate.h"
+#include "raft/wal/takeover_file.h"
 #include "snapshot/build.h"
 #include "snapshot/restore/restore_log.h"
 #include "snapshot/restore/restore_place.h"
@@ -243,7 +244,11 @@ static int add_row(void *arg, const struct backend_op *row)
 
 static int write_log(struct snapshot_restore *r)
 {
-    const uint64_t source = UINT64_C(1) << 63 | (uint64_t)r->result.source_revision << 32 | r->data_crc;
+    const struct snapshot_takeover *takeover = r->config.takeover;
+    uint64_t source = UINT64_C(1) << 63 | (uint64_t)r->result.source_revision << 32 | r->data_crc;
+    if (takeover != NULL && takeover->dismisses) {
+        source = (source & ~TAKEOVER_SOURCE_OVERRULES) | (takeover->overrules ? TAKEOVER_SOURCE_OVERRULES : 0);
+    }
     if (r->config.into != NULL) {
         return restore_log_write(&r->log, r->config.wal, r->config.data_dir, source);
     }

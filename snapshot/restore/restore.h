@@ -43,6 +43,7 @@ struct snapshot_takeover {
      * without data could become again. The cluster ID is listed with them, which tells every member, also a later one,
      * that its cluster dismisses those members. */
     bool dismisses;
+    bool overrules; /* it also replaces restores and recoveries that stand: TAKEOVER_SOURCE_OVERRULES */
     const uint64_t *founders;
     size_t founder_count;
     /* The members are only a guess. If the source's voters include all of them, the others are added. */

@@ -16,9 +16,9 @@ static void decide(const Kedgepb__History *description, unsigned variant, struct
     Kedgepb__History *own = takeover_describe(&state, NULL, 1, 1, NOW_MS, arena);
     own->id = 1;
     own->standing->pending = (variant & 1) != 0;
-    const struct takeover_party peer = {description, NOW_MS - 10, NOW_MS, true};
+    const struct takeover_party peer = {description, NOW_MS - 10, NOW_MS, true, false};
     const struct takeover_verdict verdict =
-        takeover_decide(&(struct takeover_facts){.own = {own, NOW_MS, NOW_MS, false},
+        takeover_decide(&(struct takeover_facts){.own = takeover_party_of(own, NOW_MS, NOW_MS),
                                                  .running = (variant & 2) != 0,
                                                  .alone = (variant & 4) != 0,
                                                  .peers = &peer,

@@ -113,5 +113,5 @@ void memory_start_reply(struct core *peer, uint64_t cluster_id, uint64_t from, i
     reply->members = copy;
     reply->has_status = true;
     reply->status = core_repair_status(peer, from);
-    reply->party = (struct takeover_party){core_history_describe(peer, arena), asker_wall_ms, asker_wall_ms, false};
+    reply->party = takeover_party_of(core_history_describe(peer, arena), asker_wall_ms, asker_wall_ms);
 }

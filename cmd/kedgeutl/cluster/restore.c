@@ -78,10 +78,11 @@ static void print_undo(const struct site *site, const char *where, const struct 
         return;
     }
     const char *wal = takeover_old_wal_dir(site, t);
-    printf("\nThe old data is kept. To undo the restore, stop all members and run: kedgeutl restore "
-           "--require-majority%s %s%s%s\n",
-           site->config_flags, shell_quote(site->arena, t->old_dir), wal != NULL ? " --source-wal-dir " : "",
-           wal != NULL ? shell_quote(site->arena, wal) : "");
+    printf(
+        "\nEach member keeps its old data. If this one was down or behind, another has more in its directory damaged.\n"
+        "To undo the restore, stop all members and run: kedgeutl restore --require-majority%s %s%s%s\n",
+        site->config_flags, shell_quote(site->arena, t->old_dir), wal != NULL ? " --source-wal-dir " : "",
+        wal != NULL ? shell_quote(site->arena, wal) : "");
     print_better_undo(site, where, past);
 }
 

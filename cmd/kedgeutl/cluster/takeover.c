@@ -298,6 +298,7 @@ const char *takeover_run(struct site *site, struct takeover *t)
         .history = t->requires_majority ? random_entropy() | UINT64_C(1) << 63 : 0,
         .replaced = takeover_replaced(&site->found),
         .dismisses = t->dismisses,
+        .overrules = takeover_site_has_met_other(&site->found),
         .founders = takeover_founders(&site->settings, site->arena),
         .founder_count = site->settings.initial_count,
         .check_members = t->requires_majority ? check_members : NULL,

@@ -97,6 +97,25 @@ static void warn_of_settings(const struct site *site, size_t *count)
     }
 }
 
+/* Either list can be the outdated one, so the command cannot choose. */
+static void warn_of_addresses(const struct site *site, const struct takeover *t, size_t *count)
+{
+    const struct takeover_site *found = &site->found;
+    const char *step = waits_for_majority(t)
+                           ? "If it has moved, move the new directory `member` aside, and repeat this command."
+                           : "If it has moved, run `kedgectl member update` once this member serves.";
+    for (size_t i = 0; i < site->settings.initial_count; i++) {
+        const struct start_member *listed = &site->settings.initial[i];
+        for (const struct kv_member *m = found->members; m < found->members + found->member_count; m++) {
+            if (strcmp(m->name, listed->name) == 0 && !takeover_site_is_self(found, m) && m->peer_url_count > 0 &&
+                survey_find(m, 1, UINT64_MAX, &listed->peer_urls) == NULL) {
+                warn(count, "%s is expected at %s, but initial-cluster has %s. %s", printable(site->arena, m->name),
+                     printable(site->arena, m->peer_urls[0]), url_list_text(site->arena, &listed->peer_urls), step);
+            }
+        }
+    }
+}
+
 static void warn_of_members(const struct site *site, const struct takeover *t, size_t *count)
 {
     if (site->found.members_from_flags && t->result.member_count == site->found.member_count) {
@@ -131,6 +150,7 @@ void takeover_print_warnings(const struct site *site, const struct takeover *t)
     }
     if (!t->source.dry_run) {
         warn_of_members(site, t, &count);
+        warn_of_addresses(site, t, &count);
     }
     warn_of_settings(site, &count);
     if (count > 0) {

@@ -110,7 +110,7 @@ def test_recover_does_not_call_backups_of_two_lineages_unreadable(cluster, m1, m
     refused(m3, "`kedgeutl restore --require-majority --lineage`", "recover", "--dry-run")
 
 
-def test_the_later_of_two_recoveries_wins(cluster, m1, m2, m3):
+def test_two_recoveries_both_serve_until_the_operator_chooses(cluster, m1, m2, m3):
     cluster.kill()
     os.rename(cluster.backups, f"{cluster.backups}.unmounted")
     refused(m1, "the backups may have more data", "recover")
@@ -129,6 +129,10 @@ def test_the_later_of_two_recoveries_wins(cluster, m1, m2, m3):
     check_equal("the keys of the earlier one", cluster.keys(m1), ["a", "abandoned"])
     check_equal("the keys of the later one, started second", cluster.keys(m2), ["a", "b"])
     m1.stop()
+    cluster.start(m1)
+    check_equal("the keys of the earlier one, started second", cluster.keys(m1), ["a", "abandoned"])
+    m1.stop()
+    shutil.rmtree(m1.data)
     m3.begin()
     cluster.wait_joined(m2, m3)
     supervise(cluster, ["a", "b"])

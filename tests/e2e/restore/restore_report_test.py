@@ -50,7 +50,7 @@ def test_a_restore_prints_warnings_then_the_loss_then_the_next_steps():
     wait_for("the peer port", lambda: second.output(2000).count("serving peer traffic") == 2)
     out = check_result(run(KEDGEUTL, "restore", MAJORITY, cluster.snapshot, first.config_flag()), 0).out
     check_lines(out, "Warning: m2 is running, and has later writes", "Restored revision 2", "This drops the writes", "Revisions continue at",
-                "Next, start m1", "Then start m", "The old data is kept. To undo")
+                "Next, start m1", "Then start m", "Each member keeps its old data", "To undo")
 
 
 @pytest.mark.parametrize("wal_dir", [False, True], ids=["one_directory", "wal_dir"])

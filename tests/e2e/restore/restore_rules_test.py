@@ -6,6 +6,7 @@ import shlex
 import shutil
 import signal
 import socket
+import time
 from pathlib import Path
 
 import pytest
@@ -413,4 +414,38 @@ def test_a_drill_is_not_told_to_stop_production(cluster, m1, m2):
     m1.stop()
     m1.config.write_text(m1.config.read_text().replace(f":{m1.peer_port}", f":{free_port()}"))
     check("stop" not in refused(m1, "For a drill, use", "restore", MAJORITY, cluster.snapshot).errors, "it says to stop production")
+    check_equal("the keys", cluster.keys(m2), ["a", "b"])
+
+
+@slow
+def test_a_new_address_needs_one_named_step(cluster, m1, m2):
+    cluster.kill()
+    shutil.rmtree(m2.data)
+    old, m2.peer_port = m2.peer_port, free_port()
+    for host in cluster.members:
+        host.config.write_text(host.config.read_text().replace(f":{old}", f":{m2.peer_port}"))
+    check(f"m2 is expected at https://127.0.0.1:{old}" in done(m1, "recover", "--force"), "the old address is not named")
+    cluster.start(m1)
+    m2.begin()
+    check_equal("the exit status of m2", m2.process.wait(60), 1)
+    check("member add" not in m2.output(1), m2.output(1))
+    cluster.said(*shlex.split(re.search(r"`kedgectl (member update .*?)`", m2.output(1))[1]))
+    m2.begin()
+    cluster.wait_joined(m1, m2)
+
+
+@slow
+def test_an_idle_cluster_between_two_leaders_does_not_join_a_restore_that_was_cut_off(cluster, m1, m2, m3):
+    m1.kill()
+    send(signal.SIGSTOP, m2, m3)
+    done(m1, "restore", MAJORITY, cluster.snapshot)
+    send(signal.SIGCONT, m2, m3)
+    until = time.monotonic() + 3  # for longer than a description may take to arrive
+    wait_for("reads", lambda: cluster.keys(m2) and cluster.keys(m3) and time.monotonic() > until, pause=0.2)
+    m2.kill()
+    wait_for("m3 to lose its leader", lambda: not cluster.said("endpoint", "status", at=m3)[0]["Status"].get("leader"), pause=0.2)
+    listen(m1)
+    wait_logged(m3, "not joining a restored cluster")
+    cluster.start(m2)
+    last_advice(m1, "the restore will not take effect")
     check_equal("the keys", cluster.keys(m2), ["a", "b"])

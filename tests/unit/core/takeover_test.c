@@ -3,6 +3,7 @@
 #include "core/takeover.h"
 #include "kv/cluster/lineage.h"
 #include "kv/raft_internal.pb-c.h"
+#include "raft/wal/takeover_file.h"
 #include <setjmp.h>
 #include <stdarg.h>
 
@@ -69,6 +70,7 @@ static Kedgepb__History *recovery(unsigned slot, bool pending)
 {
     Kedgepb__History *description = lone(slot, pending);
     description->standing->recovered = true;
+    description->standing->source = 6;
     return description;
 }
 
@@ -84,9 +86,9 @@ static struct takeover_verdict decide(bool running, const Kedgepb__History *own,
 {
     static struct takeover_party peers[2];
     const bool is_recovery = own->standing->recovered;
-    peers[0] = (struct takeover_party){a, NOW_MS - RESPONSE_MS, NOW_MS, is_recovery};
-    peers[1] = (struct takeover_party){b, NOW_MS - RESPONSE_MS, NOW_MS, is_recovery};
-    return takeover_decide(&(struct takeover_facts){.own = {own, NOW_MS, NOW_MS, false},
+    peers[0] = (struct takeover_party){a, NOW_MS - RESPONSE_MS, NOW_MS, is_recovery, false};
+    peers[1] = (struct takeover_party){b, NOW_MS - RESPONSE_MS, NOW_MS, is_recovery, false};
+    return takeover_decide(&(struct takeover_facts){.own = takeover_party_of(own, NOW_MS, NOW_MS),
                                                     .running = running,
                                                     .alone = own->voters == 1,
                                                     .peers = peers,
@@ -185,10 +187,35 @@ static void test_a_pending_restore_does_not_give_way_to_a_learner_without_a_lead
     Kedgepb__History *learner = restored(1);
     learner->standing->pending = false;
     learner->standing->command_age_ms = AFTER_MS;
-    learner->standing->places[1] = KEDGEPB__STANDING__PLACE__LEARNER;
+    learner->standing->learner = true;
     assert_int_equal(decide(false, restored(0), learner, NULL).outcome, TAKEOVER_NONE);
     assert_int_equal(decide(false, old(2, BEFORE_MS), learner, NULL).outcome, TAKEOVER_JOIN);
     assert_int_equal(decide(false, restored(0), serving(learner), NULL).outcome, TAKEOVER_JOIN);
+}
+
+static void test_an_idle_cluster_that_has_served_since_the_command_does_not_join(void **state)
+{
+    (void)state;
+    Kedgepb__History *served = old(1, BEFORE_MS);
+    served->standing->quorum_age_ms = AFTER_MS;
+    assert_int_equal(decide(true, served, restored(0), NULL).objection, OBJECTION_LEADER);
+    assert_int_equal(decide(false, old(2, BEFORE_MS), restored(0), served).objection, OBJECTION_LEADER);
+    served->standing->quorum_age_ms = BEFORE_MS;
+    assert_int_equal(decide(true, served, restored(0), NULL).outcome, TAKEOVER_JOIN);
+}
+
+static void test_a_recovery_replaces_another_one_only_if_it_has_met_it(void **state)
+{
+    (void)state;
+    Kedgepb__History *earlier = recovery(1, false), *later = recovery(0, false);
+    earlier->has_leader = earlier->standing->has_quorum = false;
+    earlier->standing->write_age_ms = BEFORE_MS;
+    assert_int_equal(decide(false, earlier, later, NULL).objection, OBJECTION_OTHER_RESTORE);
+    later->standing->source |= TAKEOVER_SOURCE_OVERRULES;
+    assert_int_equal(decide(false, earlier, later, NULL).outcome, TAKEOVER_JOIN);
+    later = recovery(0, false);
+    later->standing->replaced = earlier->id;
+    assert_int_equal(decide(false, earlier, later, NULL).outcome, TAKEOVER_JOIN);
 }
 
 static void test_whom_a_recovery_dismisses(void **state)
@@ -336,6 +363,8 @@ int main(void)
         cmocka_unit_test(test_a_clock_that_was_set_forward_leaves_the_time_of_the_command_open),
         cmocka_unit_test(test_a_pending_restore_does_not_give_way_to_a_learner_without_a_leader),
         cmocka_unit_test(test_an_empty_cluster_does_not_overtake_a_restore),
+        cmocka_unit_test(test_an_idle_cluster_that_has_served_since_the_command_does_not_join),
+        cmocka_unit_test(test_a_recovery_replaces_another_one_only_if_it_has_met_it),
         cmocka_unit_test(test_whom_a_recovery_dismisses),
         cmocka_unit_test(test_no_member_overtakes_the_recovery_that_stops_it),
         cmocka_unit_test(test_only_a_current_list_proves_that_no_learner_waits),
