@@ -181,9 +181,11 @@ static bool leaves_quorum(const Kedgepb__History *own, const Kedgepb__History *r
 /* A recovery continues one history. It is no decision against another restore that stands, unless it knew of one. */
 static bool is_rival(const Kedgepb__History *own, const struct takeover_party *recovery)
 {
-    return standing(recovery)->recovered && (standing(recovery)->source & TAKEOVER_SOURCE_OVERRULES) == 0 &&
-           !recovery->removes && own->id != standing(recovery)->replaced && own->standing->source != 0 &&
-           !own->standing->pending && !own->standing->learner && !own->standing->empty;
+    const Kedgepb__Standing *theirs = standing(recovery);
+    /* A member that has joined names the history that it has left itself. */
+    const bool is_continued = recovery->removes || (theirs->pending && own->id == theirs->replaced);
+    return theirs->recovered && (theirs->source & TAKEOVER_SOURCE_OVERRULES) == 0 && !is_continued &&
+           own->standing->source != 0 && !own->standing->pending && !own->standing->learner && !own->standing->empty;
 }
 
 static struct takeover_verdict own_objection(const struct takeover_facts *f, const struct takeover_party *restore)

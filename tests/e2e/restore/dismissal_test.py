@@ -142,6 +142,30 @@ def test_a_recovery_that_never_started_does_not_stop_a_serving_cluster(cluster, 
 
 
 @slow
+def test_a_recovery_on_a_stale_host_does_not_take_the_writes_of_another(cluster, m1, m2, m3):
+    recover(cluster, m1)
+    m3.begin()
+    cluster.wait_joined(m1, m3)
+    recover(cluster, m2)
+    m3.begin()
+    cluster.wait_joined(m2, m3)
+    cluster.put("later", at=m2)
+    cluster.start(m1)
+    check_equal("the keys of the earlier recovery", cluster.keys(m1), ["a", "b", "recovered"])
+    check_equal("what m1 has set aside", set_aside(m1), [])
+
+
+@slow
+def test_the_members_of_a_recovery_join_the_next_one(cluster, m1, m2, m3):
+    recover(cluster, m1)
+    cluster.start(m2, m3)
+    check_whole(cluster, ["a", "b", "recovered"])
+    recover(cluster, m2)
+    cluster.start(m1, m3)
+    check_whole(cluster, ["a", "b", "recovered"])
+
+
+@slow
 def test_a_later_forced_start_is_not_dismissed(cluster, m1, m2):
     recover(cluster, m1)
     m1.stop()

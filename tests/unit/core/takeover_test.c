@@ -214,7 +214,9 @@ static void test_a_recovery_replaces_another_one_only_if_it_has_met_it(void **st
     later->standing->source |= TAKEOVER_SOURCE_OVERRULES;
     assert_int_equal(decide(false, earlier, later, NULL).outcome, TAKEOVER_JOIN);
     later = recovery(0, false);
-    later->standing->replaced = earlier->id;
+    later->standing->replaced = earlier->id; /* a former learner of the earlier one has joined it */
+    assert_int_equal(decide(false, earlier, later, NULL).objection, OBJECTION_OTHER_RESTORE);
+    later->standing->pending = true;
     assert_int_equal(decide(false, earlier, later, NULL).outcome, TAKEOVER_JOIN);
 }
 
