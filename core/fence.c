@@ -251,6 +251,27 @@ static void note_service(struct core *core)
     }
 }
 
+/* A learner is the operator's answer to a conflict only if it appears in the history that lacked one, and after this
+ * member has stopped serving. */
+static unsigned note_learner(struct fence *fence, const struct takeover_party *self, const struct takeover_party *peer)
+{
+    const Kedgepb__History *own = self->description, *other = peer->description;
+    const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
+    if (fence->has_early_learner) {
+        return 0;
+    }
+    if (is_added && (own->standing->has_quorum || fence->warned_by != other->id)) {
+        fence->has_early_learner = true;
+        return CORE_CONFLICT_UNWARNED;
+    }
+    if (fence->warned_by != 0 || other->id == 0 || !takeover_has_own_writes(self, peer) ||
+        !takeover_has_no_learner(other, own)) {
+        return 0;
+    }
+    fence->warned_by = other->id;
+    return CORE_CONFLICT_WARNED;
+}
+
 static unsigned react(struct core *core, const Kedgepb__History *own, const Kedgepb__History *other,
                       struct takeover_verdict *verdict, struct arena *arena)
 {
@@ -272,18 +293,11 @@ static unsigned react(struct core *core, const Kedgepb__History *own, const Kedg
         !other->standing->recovered && takeover_command_ms(peer) != 0 && !other->standing->pending) {
         note_service(core);
     }
-    /* A member that still serves when its learner appears may acknowledge writes that this command does not cover. */
-    const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
-    unsigned reaction = 0;
-    if (!fence->warned && takeover_has_own_writes(&self, peer) && takeover_has_no_learner(other, own)) {
-        reaction = CORE_CONFLICT_WARNED;
-    } else if (fence->warned && is_added && own->standing->has_quorum) {
-        reaction = CORE_CONFLICT_UNWARNED;
-    }
-    fence->warned ^= reaction != 0;
+    const unsigned reaction = note_learner(fence, &self, peer);
     if (verdict->outcome == TAKEOVER_OVERTAKEN) {
         return reaction | CORE_CONFLICT_OVERTAKEN | CORE_CONFLICT_RESTART;
     }
+    const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
     const bool may_leave = (verdict->outcome != TAKEOVER_NONE && verdict->outcome != TAKEOVER_DECLINE) ||
                            (is_added && other->standing->has_quorum && !own->has_leader);
     return may_leave && may_restart ? reaction | CORE_CONFLICT_RESTART : reaction;

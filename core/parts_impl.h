@@ -411,7 +411,8 @@ struct fence {
     struct core_own own;    /* the write that shows that this cluster has served beside a restore */
     uint64_t quorum_ms;     /* when it last had a quorum, to within a heartbeat; 0 = not in this run */
     uint64_t reconsider_ms; /* no restart for a restore before this time */
-    bool warned;            /* CORE_CONFLICT_WARNED was reported */
+    uint64_t warned_by;     /* the history for which CORE_CONFLICT_WARNED was reported */
+    bool has_early_learner; /* CORE_CONFLICT_UNWARNED was */
     struct fence_conflict {
         uint64_t member_id, until_ms;
         struct buffer description; /* an encoded Kedgepb__History */

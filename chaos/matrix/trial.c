@@ -16,10 +16,33 @@ unsigned trial_new_incarnation(struct trial *t)
     return t->incarnation_count++;
 }
 
+/* A dismissed member never runs again, so founders that find only such members of their bootstrap start another one. */
+static void retire_bootstrap(struct trial *t)
+{
+    unsigned retired = INCARNATION_NONE;
+    each_member(m, t)
+    {
+        if (m->incarnation == INCARNATION_BOOTSTRAP && m->dismissed != m->incarnation) {
+            return;
+        }
+    }
+    each_member(m, t)
+    {
+        if (m->incarnation == INCARNATION_BOOTSTRAP) {
+            retired = retired != INCARNATION_NONE ? retired : trial_new_incarnation(t);
+            m->incarnation = m->dismissed = retired;
+        }
+    }
+    t->incarnations[INCARNATION_BOOTSTRAP] = (struct incarnation){0};
+}
+
 /* Founders with the same flags start one history. A member that joins gets its own from the first leader that it follows. */
 static void note_new_wal(struct member *m, enum start_action action)
 {
     const unsigned initial = m->machine.flags.initial;
+    if (action == START_FOUND) {
+        retire_bootstrap(m->trial);
+    }
     m->forgot = false;
     m->overtaken = m->dismissed = INCARNATION_NONE;
     m->founded_alone = action == START_FOUND && (initial & (initial - 1)) == 0;

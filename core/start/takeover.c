@@ -260,6 +260,7 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
                                    .peers = peers};
     start->survey_marks = 0;
     facts->own_writes = false;
+    bool has_learner = false;
     for (const struct survey_reply *reply = replies; reply < replies + count; reply++) {
         if (reply->failure == NULL && reply->member_count > 0) {
             sources[known.peer_count] = reply;
@@ -270,10 +271,14 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
             peer->is_removed = start->kv != NULL && kv_member_removed(start->kv, id);
             peer->removes = reply->status.removed && reply->cluster_id == facts->files.self.cluster_id;
             start->survey_marks |= marks_for(start, &known.own, peer, reply);
-            facts->own_writes |=
-                takeover_place(peer->description, known.own.description) == KEDGEPB__STANDING__PLACE__ADDED &&
-                takeover_has_own_writes(&known.own, peer);
+            const bool is_added =
+                takeover_place(peer->description, known.own.description) == KEDGEPB__STANDING__PLACE__ADDED;
+            has_learner |= is_added;
+            facts->own_writes |= is_added && takeover_has_own_writes(&known.own, peer);
         }
+    }
+    if (has_learner) { /* a third history that has none says nothing about its age */
+        start->survey_marks &= ~(unsigned)REPAIR_MARK_WARNED;
     }
     facts->takeover = takeover_decide(&known);
     facts->pending = known.own.description->standing->pending;

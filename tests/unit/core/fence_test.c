@@ -270,10 +270,11 @@ static void yield_to_peer(bool has_quorum)
     assert_int_equal(losses, 1);
 }
 
-static void test_a_quorum_proves_that_no_learner_waits(void **state)
+static void test_a_second_bootstrap_keeps_its_writes_whatever_a_quorum_lists(void **state)
 {
     (void)state;
     start_and_put();
+    keeps_writes = true;
     yield_to_peer(true);
 }
 
@@ -354,7 +355,7 @@ int main(void)
         TEST(test_a_conflict_ends_when_the_member_is_removed),
         TEST(test_a_lone_bootstrap_yields_only_to_an_older_history),
         TEST(test_a_lone_bootstrap_yields_to_data_without_a_start_time),
-        TEST(test_a_quorum_proves_that_no_learner_waits),
+        TEST(test_a_second_bootstrap_keeps_its_writes_whatever_a_quorum_lists),
         TEST(test_a_second_bootstrap_keeps_its_writes_if_the_peer_has_no_quorum),
         TEST(test_a_second_bootstrap_keeps_writes_that_are_only_in_its_log),
         TEST(test_a_lone_member_of_another_origin_never_yields),
