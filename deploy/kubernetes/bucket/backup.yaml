@@ -66,12 +66,41 @@ spec:
               command: [/bin/sh, -euc]
               args:
                 - |
-                  kedgectl endpoint health
-                  name=snapshot-$(date -u +%Y%m%dT%H%M%SZ).db
+                  # snapshot save also accepts a member that is cut off from the others, but a linearizable read fails there.
+                  # endpoint health would not do: it fails at the quota, and while one member is down.
+                  current=
+                  for endpoint in $(echo "$ETCDCTL_ENDPOINTS" | tr , ' '); do
+                      if response=$(ETCDCTL_ENDPOINTS=$endpoint kedgectl get health --count-only -w fields); then
+                          current=${current:+$current,}$endpoint
+                          header=$response
+                      else
+                          echo "skipped: $endpoint did not serve a linearizable read" >&2
+                      fi
+                  done
+                  if [ -z "$current" ]; then
+                      echo "no member served a linearizable read: check the errors above, and run kedgectl status" >&2
+                      exit 1
+                  fi
+                  export ETCDCTL_ENDPOINTS="$current"
+                  if kedgectl endpoint status -w fields | grep alarm:CORRUPT >&2; then
+                      echo "the cluster has a CORRUPT alarm, so a snapshot could be corrupt too: run kedgectl status" >&2
+                      exit 1
+                  fi
+                  cluster=$(echo "$header" | sed -n 's/^"ClusterID" : //p')
+                  cluster=$(printf %016x "${cluster:?the response has no cluster ID}")
+
+                  # With the cluster ID in the name, clusters that share a prefix and a schedule do not overwrite each other's files.
+                  name=snapshot-$(date -u +%Y%m%dT%H%M%SZ)-$cluster.db
                   kedgectl snapshot save "$BUCKET/$name"
                   echo "saved and verified: $BUCKET/$name"
               env:
-                - {name: ETCDCTL_ENDPOINTS, value: "http://kedge:2379"}
+                - name: POD_NAMESPACE
+                  valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+                # List the members, not their Service, so that the Job can skip one that is cut off.
+                - name: ETCDCTL_ENDPOINTS
+                  value: "http://kedge-0.kedge-peers.$(POD_NAMESPACE).svc:2379,\
+                    http://kedge-1.kedge-peers.$(POD_NAMESPACE).svc:2379,\
+                    http://kedge-2.kedge-peers.$(POD_NAMESPACE).svc:2379"
               envFrom:
                 - secretRef: {name: kedge-bucket}
                 - secretRef: {name: kedge-client, optional: true}

@@ -1,14 +1,16 @@
 # Restores all three members from a snapshot. For the full procedure, see docs/reference/manifests.md, "Restore a backup".
 #
-#   kubectl create configmap kedge-restore --from-literal=FILE=kedge-20260101T001700Z-r4711.db --from-literal=TOKEN=kedge-2
+#   kubectl create configmap kedge-restore --from-literal=TOKEN=kedge-2 \
+#       --from-literal=FILE=kedge-20260101T001700Z-cronjob-cdf818194e3a8c32-r4711.db
 #
 # This names the snapshot and a cluster token that was never used before. The old token would produce the old ids, and a leftover
 # member of the old cluster could then talk to the new one. Running a Job again with the same token changes nothing.
 #
 # Each Job reads FILE separately. Name a snapshot that nothing overwrites, so that all three restore the same data.
 #
-# FILE can be an S3 URL: s3://my-bucket/kedge/snapshot-20260101T004700Z.db. In that case, change the volume "backup" below to the
-# projected service account token. The other settings come from the Secret kedge-bucket (bucket/backup.yaml).
+# FILE can be an S3 URL: s3://my-bucket/kedge/snapshot-20260101T004700Z-cdf818194e3a8c32.db. In that case, change the volume
+# "backup" below to the projected service account token. The other settings come from the Secret kedge-bucket
+# (bucket/backup.yaml).
 #
 # There is one Job per member, because each must run where that member's volume is. YAML anchors share the common parts.
 apiVersion: v1

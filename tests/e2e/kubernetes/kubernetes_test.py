@@ -68,7 +68,7 @@ class Cluster:
         return os.path.join(self.folder, "claims", name, *below)
 
     def backups(self):
-        return sorted(f for f in os.listdir(self.claim("kedge-backup")))
+        return sorted(f for f in os.listdir(self.claim("kedge-backup")) if not f.endswith(".adopted"))
 
     def apply(self, kube, name):
         for thing in kubernetes.manifests(os.path.join(self.manifests, name)):
@@ -190,7 +190,8 @@ def test_backups_are_pruned_to_the_number_wanted_oldest_first(c):
     for _ in range(10):
         c.ctl(0, "put", "n", "")
     # More than one digit of revision more, and names of others.
-    for name in ("kedge-20200101T000000Z-r9.db", "kedge-20200101T000001Z-r10.db"):
+    cluster = c.saved("for-the-name").split("-")[3]
+    for name in (f"kedge-20200101T000000Z-cronjob-{cluster}-r9.db", f"kedge-20200101T000001Z-cronjob-{cluster}-r10.db"):
         with open(c.claim("kedge-backup", name), "w", encoding="utf-8") as f:
             f.write("old")
     for name in ("notes.txt", "kedge-before-upgrade.db"):
@@ -206,11 +207,11 @@ def test_backups_are_pruned_to_the_number_wanted_oldest_first(c):
 
 
 def test_backups_of_a_cluster_that_was_further_are_not_pruned(c):
-    c.fill_backups()
-    name = "kedge-20200101T000000Z-r900000000000000.db"
+    cluster = c.fill_backups()[0].split("-")[3]
+    name = f"kedge-20200101T000000Z-cronjob-{cluster}-r900000000000000.db"
     with open(c.claim("kedge-backup", name), "w", encoding="utf-8") as f:
         f.write("from before the data was lost")
-    assert f"kept: {name}" in c.backup("reborn")
+    assert f"kept: {name} is not older" in c.backup("reborn")
 
 
 def test_a_number_that_is_none_removes_nothing(c):
@@ -225,7 +226,7 @@ def test_a_number_that_is_none_removes_nothing(c):
 
 def test_a_backup_that_fails_changes_nothing(c):
     before = c.fill_backups()
-    c.edit("backup.yaml", "http://kedge:2379", "http://127.0.0.1:1")
+    c.edit("backup.yaml", ".svc:2379", ".svc:1")
     kube = c.kube
     kube.apply({"kind": "Secret", "metadata": {"name": "kedge-client"}, "stringData": {"ETCDCTL_COMMAND_TIMEOUT": "1s"}})
     c.backup("unreachable", good=False)
@@ -242,13 +243,14 @@ def test_a_backup_that_does_not_verify_gets_no_name(c):
 
 
 def test_a_backup_removes_the_file_of_a_killed_pod_but_not_that_of_a_running_one(c):
-    killed, running = (c.claim("kedge-backup", f".new-{name}.db.part") for name in ("killed", "running"))
+    cluster = c.saved("for-the-name").split("-")[3]
+    killed, running = (c.claim("kedge-backup", f".cronjob-{cluster}-{name}.db.part") for name in ("killed00", "running0"))
     for path in (killed, running):
         with open(path, "w", encoding="utf-8") as f:
             f.write("the start of a snapshot")
     os.utime(killed, (0, time.time() - 3600))
     c.backup("beside-another")
-    assert [f for f in c.backups() if f.startswith(".new")] == [os.path.basename(running)], c.backups()
+    assert [f for f in c.backups() if f.startswith(".")] == [os.path.basename(running)], c.backups()
 
 
 @pytest.mark.quick
