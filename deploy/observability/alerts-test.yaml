@@ -737,3 +737,56 @@ tests:
       - {expr: *firing, eval_time: 5m, exp_samples: []}
       - {expr: *firing, eval_time: 9m, exp_samples: [{labels: '{alertname="QuotaFlood"}', value: 1}]}
       - {expr: *firing, eval_time: 14m, exp_samples: []}
+
+  - name: a CronJob's run at 10m is slow, fails until a manual run at 40m, is its first and fails, or does not start
+    interval: 5m
+    input_series:
+      - {series: 'kube_cronjob_status_last_schedule_time{namespace="slow", cronjob="kedge-backup"}', values: '0x1 600x12'}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="slow", cronjob="kedge-backup"}', values: '60x9 3000x4'}
+      - {series: 'kube_cronjob_status_active{namespace="slow", cronjob="kedge-backup"}', values: '0x1 1x7 0x4'}
+      - {series: 'kube_cronjob_next_schedule_time{namespace="slow", cronjob="kedge-backup"}', values: '600x1 4200x12'}
+      - {series: 'kube_cronjob_spec_suspend{namespace="slow", cronjob="kedge-backup"}', values: '0x14'}
+      - {series: 'kube_cronjob_status_last_schedule_time{namespace="failed", cronjob="kedge-backup"}', values: '0x1 600x12'}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="failed", cronjob="kedge-backup"}', values: '60x7 2400x6'}
+      - {series: 'kube_cronjob_status_active{namespace="failed", cronjob="kedge-backup"}', values: '0x1 1 0x11'}
+      - {series: 'kube_cronjob_status_last_schedule_time{namespace="first", cronjob="kedge-backup"}', values: '_ _ 600x12'}
+      - {series: 'kube_cronjob_status_active{namespace="first", cronjob="kedge-backup"}', values: '0x1 1 0x11'}
+      - {series: 'kube_cronjob_next_schedule_time{namespace="missed", cronjob="kedge-backup"}', values: '600x14'}
+      - {series: 'kube_cronjob_spec_suspend{namespace="suspended", cronjob="kedge-backup"}', values: '0x1 1x12'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: BackupCronJobFailed, exp_alerts: []}
+      - eval_time: 30m
+        alertname: BackupCronJobFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: failed, cronjob: kedge-backup}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#backup-failed
+              summary: the last run of the CronJob kedge-backup failed
+              description: Read the log of its last Job.
+          - exp_labels: {severity: warning, namespace: first, cronjob: kedge-backup}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#backup-failed
+              summary: the last run of the CronJob kedge-backup failed
+              description: Read the log of its last Job.
+      - eval_time: 60m
+        alertname: BackupCronJobFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: first, cronjob: kedge-backup}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#backup-failed
+              summary: the last run of the CronJob kedge-backup failed
+              description: Read the log of its last Job.
+      - {eval_time: 45m, alertname: BackupCronJobMissed, exp_alerts: []}
+      - eval_time: 69m
+        alertname: BackupCronJobMissed
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: missed, cronjob: kedge-backup}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
+              summary: the CronJob kedge-backup is suspended or has missed a run
+              description: '`kubectl describe cronjob` shows why.'
+          - exp_labels: {severity: warning, namespace: suspended, cronjob: kedge-backup}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
+              summary: the CronJob kedge-backup is suspended or has missed a run
+              description: '`kubectl describe cronjob` shows why.'

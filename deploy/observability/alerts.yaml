@@ -235,7 +235,7 @@ groups:
           runbook_url: http://localhost:2379/status/troubleshooting#wal-archive-behind
           summary: the WAL archive of {{ $labels.job }} has a gap
           description: You cannot restore to a time inside the gap. `kedgectl backup list` shows it.
-      # The next two rules get the CronJobs of deploy/kubernetes from kube-state-metrics. Remove NoBackups if you back up the
+      # The remaining rules get the backup CronJobs from kube-state-metrics. Remove NoBackups if you back up the
       # cluster in another way.
       - alert: NoBackups
         expr: >-
@@ -253,3 +253,27 @@ groups:
         annotations:
           runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
           summary: the hourly CronJob {{ $labels.cronjob }} last succeeded {{ $value | humanizeDuration }} ago
+      # A Job stays active during its retries. A CronJob that has never succeeded has no time of a last success.
+      - alert: BackupCronJobFailed
+        expr: >-
+          max by (namespace, cronjob) (kube_cronjob_status_last_schedule_time{cronjob=~"kedge-(bucket-)?backup"})
+          unless max by (namespace, cronjob) (kube_cronjob_status_last_successful_time{cronjob=~"kedge-(bucket-)?backup"})
+          >= max by (namespace, cronjob) (kube_cronjob_status_last_schedule_time{cronjob=~"kedge-(bucket-)?backup"})
+          unless max by (namespace, cronjob) (kube_cronjob_status_active{cronjob=~"kedge-(bucket-)?backup"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#backup-failed
+          summary: the last run of the CronJob {{ $labels.cronjob }} failed
+          description: Read the log of its last Job.
+      # A run may start 30 minutes late (startingDeadlineSeconds). A suspended CronJob has no next run.
+      - alert: BackupCronJobMissed
+        expr: >-
+          max by (namespace, cronjob) (kube_cronjob_next_schedule_time{cronjob=~"kedge-(bucket-)?backup"}) < time()
+          or max by (namespace, cronjob) (kube_cronjob_spec_suspend{cronjob=~"kedge-(bucket-)?backup"}) == 1
+        for: 55m
+        labels: {severity: warning}
+        annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
+          summary: the CronJob {{ $labels.cronjob }} is suspended or has missed a run
+          description: '`kubectl describe cronjob` shows why.'

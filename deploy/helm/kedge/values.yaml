@@ -74,7 +74,14 @@ backup:
   walInterval: ""
   # Public keys from age-keygen. With at least one, backups are encrypted.
   encryptTo: []
-  # All members mount this volume, so it must support ReadWriteMany. `helm uninstall` keeps it.
+  # A CronJob that saves verified, unencrypted snapshots to the volume below. It works with any destination, including none.
+  cronJob:
+    enabled: false
+    # Five cron fields in UTC, or @hourly, @daily or @weekly.
+    schedule: "17 * * * *"
+    # The number of snapshots to keep.
+    keep: 48
+  # For destination=volume and the CronJob. All members mount it, so it must support ReadWriteMany. `helm uninstall` keeps it.
   volume:
     existingClaim: ""
     size: 50Gi

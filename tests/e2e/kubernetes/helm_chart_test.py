@@ -34,6 +34,10 @@ REFUSED = {
     "backup.destination=bucket": "needs backup.bucket.url",
     "backup.bucket.url=s3://b/p": "needs backup.destination=bucket",
     "backup.walInterval=30s": "need a backup.destination",
+    "backup.cronJob.keep=0": "keep",
+    "backup.cronJob.schedule=6h": "schedule",
+    f"backup.cronJob.enabled=true,backup.destination=volume,backup.encryptTo={{age1{'q' * 58}}}": "does not encrypt the CronJob's",
+    "restore.id=1,restore.from=a.db": "must be an s3:// URL",
     "tls.source=existing": "must be set together",
     "tls.existing.memberSecret=m": "must be set together",
     "restore.id=1": "needs a backup.destination",
@@ -236,6 +240,58 @@ def test_plain_http_and_flags():
     args = pod(objects)["containers"][0]["args"]
     check({"--cluster-name=Shop", "--quota-backend-bytes=2147483648", "--max-learners=3"} <= set(args), args)
     check("https" not in json.dumps(objects) and "/etc/kedge" not in json.dumps(objects), objects)
+
+
+def test_the_cron_job_is_that_of_the_plain_manifests_with_the_releases_settings():
+    def job_pod(cron_job):
+        return cron_job["spec"]["jobTemplate"]["spec"]["template"]
+
+    with open(os.path.join(ROOT, "deploy/kubernetes/backup.yaml")) as f:
+        *_, plain = yaml.safe_load_all(f)
+    objects = render("backup.cronJob.enabled=true,backup.cronJob.keep=5,backup.cronJob.schedule=@daily,replicas=5")
+    (cron_job,) = objects["CronJob"]
+    spec = job_pod(cron_job)["spec"]
+    check_equal("the script", spec["containers"][0]["args"], job_pod(plain)["spec"]["containers"][0]["args"])
+    check_equal("the schedule", [cron_job["spec"][key] for key in ("schedule", "suspend", "concurrencyPolicy")], ["@daily", False, "Forbid"])
+    check_equal("the variables", {entry["name"]: entry["value"] for entry in spec["containers"][0]["env"]}, {
+        "BACKUP_DIR": "/backup", "BACKUP_KEEP": "5", "ETCDCTL_CACERT": "/etc/kedge/admin/ca.crt",
+        "ETCDCTL_CERT": "/etc/kedge/admin/tls.crt", "ETCDCTL_KEY": "/etc/kedge/admin/tls.key",
+        "ETCDCTL_ENDPOINTS": ",".join(f"https://kedge-{i}.kedge-peers.prod.svc:2379" for i in range(5))})
+    claim, admin = spec["volumes"]
+    check_equal("the claim", [claim["persistentVolumeClaim"]["claimName"]], list(named(objects, "PersistentVolumeClaim")))
+    check_equal("the certificate", admin["secret"]["secretName"], "kedge-admin")
+    labels = job_pod(cron_job)["metadata"]["labels"].items()
+    check(objects["NetworkPolicy"][0]["spec"]["ingress"][1]["from"][0]["podSelector"]["matchLabels"].items() <= labels, "it cannot connect")
+    check(not objects["StatefulSet"][0]["spec"]["selector"]["matchLabels"].items() <= labels, "its pod counts as a member")
+
+    # `helm upgrade --reuse-values` of an older release lacks the defaults.
+    defaults = "backup.cronJob.enabled=true,stopped=true,tls.source=none"
+    (cron_job,) = render(defaults)["CronJob"]
+    check_equal("without the defaults", render(f"{defaults},backup.cronJob.keep=null,backup.cronJob.schedule=null")["CronJob"], [cron_job])
+    check(cron_job["spec"]["suspend"], "the CronJob of a stopped cluster would only fail")
+
+
+def test_the_cron_job_is_off_by_default_and_restarts_no_member():
+    objects = render("backup.cronJob=null")
+    check(not {"CronJob", "PersistentVolumeClaim"} & objects.keys(), objects.keys())
+    check_equal("the defaults", render("replicas=3"), objects)
+    check_equal("the members", render("backup.cronJob.enabled=true")["StatefulSet"], objects["StatefulSet"])
+
+
+def test_a_restore_reads_the_cron_jobs_volume():
+    spec = pod(render("backup.cronJob.enabled=true,backup.volume.existingClaim=mine,restore.id=1,restore.from=a.db"))
+    check({"name": "backup", "persistentVolumeClaim": {"claimName": "mine"}} in spec["volumes"], spec["volumes"])
+    (restore,) = spec["initContainers"]
+    check_equal("the source", restore["args"], ["/backup/a.db"])
+    check({"name": "backup", "mountPath": "/backup", "readOnly": True} in restore["volumeMounts"], restore["volumeMounts"])
+
+
+def test_the_alerts_watch_the_releases_cron_job():
+    objects = render(f"{MONITORING},backup.cronJob.enabled=true,fullnameOverride=shop")
+    rules = [rule for group in objects["PrometheusRule"][0]["spec"]["groups"] for rule in group["rules"] if "kube_" in rule["expr"]]
+    check_equal("alerts", [rule["alert"] for rule in rules], ["NoBackups", "BackupCronJobFailed", "BackupCronJobMissed"])
+    check_equal("selectors", {selector for rule in rules for selector in re.findall(r"kube_\w+({.*?})", rule["expr"])},
+                {'{namespace="prod", cronjob="shop-backup"}'})
 
 
 def test_monitoring_comes_from_the_shipped_files():

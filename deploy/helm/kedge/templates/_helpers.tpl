@@ -61,6 +61,21 @@ labels:
 {{- get (dict "volume" "/backup" "bucket" .Values.backup.bucket.url) .Values.backup.destination -}}
 {{- end -}}
 
+{{/* Not empty if the chart renders the backup CronJob. */}}
+{{- define "kedge.hasCronJob" -}}
+{{- if (.Values.backup.cronJob).enabled }}true{{ end -}}
+{{- end -}}
+
+{{/* Not empty if the members or the CronJob write to the backup volume. */}}
+{{- define "kedge.hasBackupVolume" -}}
+{{- if or (eq .Values.backup.destination "volume") (include "kedge.hasCronJob" .) }}true{{ end -}}
+{{- end -}}
+
+{{- define "kedge.backupVolume" -}}
+- name: backup
+  persistentVolumeClaim: {claimName: {{ .Values.backup.volume.existingClaim | default (printf "%s-backup" (include "kedge.name" .)) | quote }}}
+{{- end -}}
+
 {{/* The Prometheus job, which identifies the cluster in the alerts and the dashboard. */}}
 {{- define "kedge.job" -}}
 {{ .Release.Namespace }}/{{ include "kedge.name" . }}

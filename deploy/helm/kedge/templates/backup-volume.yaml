@@ -1,4 +1,4 @@
-{{- if and (eq .Values.backup.destination "volume") (not .Values.backup.volume.existingClaim) }}
+{{- if and (include "kedge.hasBackupVolume" .) (not .Values.backup.volume.existingClaim) }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

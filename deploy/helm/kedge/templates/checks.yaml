@@ -33,8 +33,11 @@
 {{- if and $backup.bucket.url (ne $backup.destination "bucket") }}
 {{- fail "backup.bucket.url needs backup.destination=bucket" }}
 {{- end }}
-{{- if and $backup.volume.existingClaim (ne $backup.destination "volume") }}
-{{- fail "backup.volume.existingClaim needs backup.destination=volume" }}
+{{- if and $backup.volume.existingClaim (not (include "kedge.hasBackupVolume" .)) }}
+{{- fail "backup.volume.existingClaim needs backup.destination=volume or backup.cronJob.enabled" }}
+{{- end }}
+{{- if and $backup.encryptTo (include "kedge.hasCronJob" .) }}
+{{- fail "backup.encryptTo does not encrypt the CronJob's snapshots: unset it or backup.cronJob.enabled" }}
 {{- end }}
 {{- if and (or $backup.encryptTo $backup.walInterval) (eq $backup.destination "none") }}
 {{- fail "backup.encryptTo and backup.walInterval need a backup.destination" }}
@@ -44,8 +47,8 @@
 {{- if and (not $restore.from) (eq $backup.destination "none") }}
 {{- fail "restore.id needs a backup.destination or restore.from" }}
 {{- end }}
-{{- if and $restore.from (not (hasPrefix "s3://" $restore.from)) (ne $backup.destination "volume") }}
-{{- fail "restore.from must be an s3:// URL unless backup.destination is volume" }}
+{{- if and $restore.from (not (hasPrefix "s3://" $restore.from)) (not (include "kedge.hasBackupVolume" .)) }}
+{{- fail "restore.from must be an s3:// URL unless backup.destination is volume or backup.cronJob.enabled is true" }}
 {{- end }}
 {{- else if or $restore.from $restore.at $restore.backup $restore.lineage }}
 {{- fail "restore.from, restore.at, restore.backup and restore.lineage need restore.id" }}

@@ -31,8 +31,12 @@ spec:
       rules:
         {{- range .rules }}
         {{- $expr := regexReplaceAll `\b(etcd|kedge)_\w+` .expr (printf "${0}%s" $selector) | replace `"}{` `",` | replace `{job="kedge"}` $selector }}
-        {{- /* The remaining rules watch the CronJobs of the plain manifests. */}}
-        {{- if contains $job $expr }}
+        {{- if include "kedge.hasCronJob" $ }}
+        {{- $cronJob := printf "{namespace=%q, cronjob=\"%s-backup\"}" $.Release.Namespace (include "kedge.name" $) }}
+        {{- $expr = replace `{cronjob=~"kedge-(bucket-)?backup"}` $cronJob $expr }}
+        {{- end }}
+        {{- /* Without the chart's CronJob, its rules are left out. BackupCronJobOverdue suits only an hourly schedule. */}}
+        {{- if or (contains $job $expr) (and (include "kedge.hasCronJob" $) (ne .alert "BackupCronJobOverdue")) }}
         {{- list (set . "expr" $expr) | toYaml | replace "http://localhost:2379/status/troubleshooting" $monitoring.alerts.runbookURL | nindent 8 }}
         {{- end }}
         {{- end }}

@@ -7,6 +7,7 @@
 {{- $backup := .Values.backup }}
 {{- $restore := .Values.restore }}
 {{- $restoreID := include "kedge.text" $restore.id }}
+{{- $restoreMountsBackups := or (eq $backup.destination "volume") (and $restore.from (not (hasPrefix "s3://" $restore.from))) }}
 {{- $restores := include "kedge.restores" . | fromJson }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -110,7 +111,7 @@ spec:
             {{- if $tls }}
             - {name: admin, mountPath: /etc/kedge/admin, readOnly: true}
             {{- end }}
-            {{- if eq $backup.destination "volume" }}
+            {{- if $restoreMountsBackups }}
             - {name: backup, mountPath: /backup, readOnly: true}
             {{- end }}
             {{- if $restore.identitySecret }}
@@ -219,9 +220,8 @@ spec:
         {{- include "kedge.certificateVolume" (list . "member" false) | nindent 8 }}
         {{- include "kedge.certificateVolume" (list . "admin" false) | nindent 8 }}
         {{- end }}
-        {{- if eq $backup.destination "volume" }}
-        - name: backup
-          persistentVolumeClaim: {claimName: {{ $backup.volume.existingClaim | default (printf "%s-backup" $name) | quote }}}
+        {{- if $restoreMountsBackups }}
+        {{- include "kedge.backupVolume" . | nindent 8 }}
         {{- end }}
         {{- if and $restoreID $restore.identitySecret }}
         # It is optional so that the private key can be deleted after the restore.
