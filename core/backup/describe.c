@@ -5,12 +5,32 @@
 
 enum { MOMENTS = 100 };
 
+/* The first second for which the timeline knows a state at or after this revision; until_s if there is none before. */
+static int64_t first_known_s(struct kv *kv, int64_t revision, int64_t until_s)
+{
+    int64_t low_s = 1, high_s = until_s;
+    while (low_s < high_s) {
+        const int64_t middle_s = low_s + (high_s - low_s) / 2;
+        struct moment m;
+        if (kv_moment_at(kv, middle_s, &m) == 0 && m.revision >= revision) {
+            high_s = middle_s;
+        } else {
+            low_s = middle_s + 1;
+        }
+    }
+    return low_s;
+}
+
 /* Records the revision at about a hundred points in time within the snapshot's uncompacted history. */
 static void add_moments(struct backup_manifest *manifest, struct kv *kv, const struct core_view *view)
 {
     int64_t least = view->compact_revision > 0 ? view->compact_revision : 1;
-    int64_t since_s = kv_time_of(kv, least + 1), step_s = 1 + (manifest->state_s - since_s) / MOMENTS;
-    for (int64_t at_s = manifest->state_s - 1; since_s > 0 && at_s >= since_s; at_s -= step_s) {
+    int64_t since_s = kv_time_of(kv, least + 1);
+    if (since_s == 0) { /* the history is older than the timeline, which has at most seven days of writes */
+        since_s = first_known_s(kv, least, manifest->state_s);
+    }
+    const int64_t step_s = 1 + (manifest->state_s - since_s) / MOMENTS;
+    for (int64_t at_s = manifest->state_s - 1; at_s >= since_s; at_s -= step_s) {
         struct moment m;
         if (kv_moment_at(kv, at_s, &m) != 0 || (m.index != UINT64_MAX && m.revision < least)) {
             break;
