@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 static const char *what_of(const Kedgepb__Change *change)
 {
@@ -29,8 +30,13 @@ static const char *who_of(struct arena *arena, const Kedgepb__Change *change)
                         usage_text(arena, change->agent), usage_text(arena, change->address));
 }
 
+/* Keys vary in length, so they share a heading with the author. */
 static void print_changes(struct printer *p, const Kedgepb__HistoryResponse *r, bool several)
 {
+    if (isatty(STDOUT_FILENO)) { /* scripts parse piped output */
+        buffer_printf(&p->out, "%10s  %-20s  %-7s  %s\n", "REVISION", "TIME", "CHANGE",
+                      several ? "KEY AND AUTHOR" : "AUTHOR");
+    }
     for (size_t i = 0; i < r->n_changes; i++) {
         const Kedgepb__Change *c = r->changes[i];
         buffer_printf(&p->out, "%10" PRId64 "  %-20s  %s  %s%s%s\n", c->revision,

@@ -8,6 +8,7 @@ import time
 import pytest
 
 from harness import programs
+from harness.clients.terminal import Terminal
 from harness.cluster import id_of
 from harness.programs import ctl
 from harness.tally import equal, expect, wait
@@ -102,3 +103,15 @@ def test_a_write_whose_client_gave_up(cluster):
     wait("its write comes all the same", lambda: ctl(asked, "get", "/doubt").out != "", 20)
     _, lines = history(cluster, "/doubt")
     expect("with its author", len(lines) == 1 and lines[0] and lines[0][4].startswith("kedgectl from"), lines)
+
+
+@pytest.mark.slow("the rows have a test of their own")
+def test_only_a_terminal_gets_headings(member):
+    programs.said(member, "put", "/h/a", "1")
+    for flags, last in [((), "AUTHOR"), (("--prefix",), "KEY AND AUTHOR")]:
+        terminal = Terminal(programs.KEDGECTL, f"--endpoints={member.endpoint}", "history", "/h/a", *flags)
+        equal("the exit status", terminal.wait(), 0)
+        headings, row = terminal.read().splitlines()
+        equal("the headings", re.split(r"  +", headings.strip()), ["REVISION", "TIME", "CHANGE", last])
+        equal("the column of the change", headings.index("CHANGE"), row.index("created"))
+        equal("piped output", ctl(member, "history", "/h/a", *flags)[1:], (row + "\n", ""))
