@@ -66,3 +66,15 @@ const char *redact_url(struct arena *arena, const char *text)
     return arena_printf(arena, "%.*s%s%.*s%s", (int)(authority - text), text, at != NULL ? REDACTED : "", (int)kept,
                         rest, hides_query ? REDACTED : "");
 }
+
+const char *redact_flag(struct arena *arena, const char *name, const char *value)
+{
+    const char *colon = strchr(value, ':');
+    if (*value != '\0' && (strcmp(name, "password") == 0 || strcmp(name, "auth-jwt-token") == 0)) {
+        return REDACTED;
+    }
+    if (strcmp(name, "user") == 0 && colon != NULL) {
+        return arena_printf(arena, "%.*s:" REDACTED, (int)(colon - value), value);
+    }
+    return redact_url(arena, value);
+}

@@ -32,20 +32,8 @@ static int compare_values(const void *a, const void *b)
     return strcmp((*(const struct cli_value *const *)a)->flag->name, (*(const struct cli_value *const *)b)->flag->name);
 }
 
-/* etcdctl prints passwords and tokens here, but this output ends up in logs. */
-static const char *shown_value(struct arena *arena, const struct cli_value *value)
-{
-    const char *name = value->flag->name, *text = value->text, *colon = strchr(text, ':');
-    if (*text != '\0' && (strcmp(name, "password") == 0 || strcmp(name, "auth-jwt-token") == 0)) {
-        return REDACTED;
-    }
-    if (strcmp(name, "user") == 0 && colon != NULL) {
-        return arena_printf(arena, "%.*s:" REDACTED, (int)(colon - text), text);
-    }
-    return redact_url(arena, text);
-}
-
-/* For --debug: prints the global settings in the form of environment variables. */
+/* For --debug: prints the global settings in the form of environment variables. etcdctl prints passwords and
+ * tokens here, but this output ends up in logs. */
 static void print_settings(struct cli_call *call)
 {
     const struct cli_value *sorted[64];
@@ -62,7 +50,7 @@ static void print_settings(struct cli_call *call)
             fputc(*p == '-' ? '_' : *p - (*p >= 'a' && *p <= 'z' ? 'a' - 'A' : 0), stderr);
         }
         bool list = sorted[i]->flag->type == CLI_STRINGS;
-        fprintf(stderr, list ? "=[%s]\n" : "=%s\n", shown_value(&call->arena, sorted[i]));
+        fprintf(stderr, list ? "=[%s]\n" : "=%s\n", redact_flag(&call->arena, sorted[i]->flag->name, sorted[i]->text));
     }
 }
 

@@ -40,19 +40,23 @@ static bool took_place_of(const struct backup_lineage *child, const struct backu
     return child->cluster_id == parent->cluster_id;
 }
 
+static bool kept_running(const struct backup_lineage *child, const struct backup_lineage *parent)
+{
+    const struct backup_point *seen = &child->backups[0].parent_end;
+    return parent->end.index > seen->index || parent->end.time_s > seen->time_s;
+}
+
 static bool replaces(const struct backup_lineage *child, const struct backup_lineage *parent,
                      struct backup_restore_goal aim)
 {
     if (child->about.origin == KV_LINEAGE_UPGRADE) { /* both share one log during a rolling upgrade */
         return child->end.index >= parent->end.index && child->end.revision >= parent->end.revision;
     }
-    const struct backup_point *seen = &child->backups[0].parent_end;
-    bool kept_running = parent->end.index > seen->index || parent->end.time_s > seen->time_s;
     bool has_more = parent->end.revision > child->about.fork_revision;
     /* --force-new-cluster drops the parent's later revisions, but a request for one of them is ambiguous. */
     bool given_up =
         child->about.origin == KV_LINEAGE_FORCE_NEW && (aim.revision == 0 || aim.revision > parent->end.revision);
-    return took_place_of(child, parent) && !kept_running && (!has_more || given_up);
+    return took_place_of(child, parent) && !kept_running(child, parent) && (!has_more || given_up);
 }
 
 static const struct backup_lineage *successor_for(const struct backup_catalog *catalog,
@@ -89,6 +93,33 @@ static size_t path_to(const struct backup_catalog *catalog, const struct backup_
         at = starts_after(at, aim) ? parent_of(catalog, at) : NULL;
     }
     return count;
+}
+
+/* Like replaces, but the child may have left out its parent's last revisions, as a point-in-time restore does. */
+static bool follows(const struct backup_lineage *child, const struct backup_lineage *parent)
+{
+    if (child->about.origin == KV_LINEAGE_UPGRADE) {
+        return replaces(child, parent, (struct backup_restore_goal){0});
+    }
+    return took_place_of(child, parent) && !kept_running(child, parent);
+}
+
+/* Returns the last lineage if all of them form one chain, in which each follows its parent. Otherwise returns NULL. */
+static const struct backup_lineage *end_of_chain(const struct backup_catalog *catalog)
+{
+    for (size_t i = 0; i < catalog->count; i++) {
+        const struct backup_lineage *child = &catalog->lineages[i], *parent = parent_of(catalog, child);
+        size_t length = 1;
+        while (parent != NULL && length <= catalog->count && follows(child, parent)) {
+            child = parent;
+            parent = parent_of(catalog, child);
+            length++;
+        }
+        if (parent == NULL && length == catalog->count) {
+            return &catalog->lineages[i];
+        }
+    }
+    return NULL;
 }
 
 static const struct backup_lineage *root_of(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
@@ -191,19 +222,33 @@ static bool covers_time(const struct choosing *c, const struct backup_lineage *l
            backup_plan_make(c->arena, lineage, NULL, aim, false, &inherited) == NULL;
 }
 
-/* Returns false unless exactly one lineage covers the time. Revisions repeat, so they identify no lineage. */
-static bool plan_by_time(const struct choosing *c, struct backup_plan *out)
+/* The manifests do not show which revisions a bump has skipped, so those count too. */
+static bool covers_revision(const struct choosing *c, const struct backup_lineage *lineage)
 {
-    const struct backup_restore_goal aim = c->request->aim;
+    return !starts_after(lineage, c->request->aim) && c->request->aim.revision <= lineage->end.revision;
+}
+
+/* Returns NULL unless exactly one lineage passes the test. */
+static const struct backup_lineage *
+only_one_that(const struct choosing *c, bool (*covers)(const struct choosing *, const struct backup_lineage *))
+{
     const struct backup_lineage *only = NULL;
     size_t count = 0;
-    for (size_t i = 0; i < c->catalog->count && aim.time_s != 0; i++) {
-        if (covers_time(c, &c->catalog->lineages[i])) {
+    for (size_t i = 0; i < c->catalog->count; i++) {
+        if (covers(c, &c->catalog->lineages[i])) {
             only = &c->catalog->lineages[i];
             count++;
         }
     }
-    if (count != 1 || backup_plan_make(c->arena, only, NULL, aim, false, out) != NULL) {
+    return count == 1 ? only : NULL;
+}
+
+/* Returns false unless exactly one lineage covers the time. Revisions repeat, so they identify no lineage. */
+static bool plan_by_time(const struct choosing *c, struct backup_plan *out)
+{
+    const struct backup_restore_goal aim = c->request->aim;
+    const struct backup_lineage *only = aim.time_s != 0 ? only_one_that(c, covers_time) : NULL;
+    if (only == NULL || backup_plan_make(c->arena, only, NULL, aim, false, out) != NULL) {
         return false;
     }
     out->chosen_by_time = true;
@@ -233,6 +278,7 @@ static const char *follow_ancestry(const struct choosing *c, struct backup_plan 
         return NULL;
     }
     if (answer == NULL || (!agreed && !CANARY(NEWEST_LINEAGE_WINS))) {
+        *out = (struct backup_plan){.needs_lineage = true};
         return arena_printf(c->arena,
                             "the destination holds backups of several clusters or histories, so the request is "
                             "ambiguous. Choose one:%s",
@@ -310,6 +356,7 @@ const char *backup_choose(struct arena *arena, const struct backup_catalog *cata
                           const struct backup_request *request, struct backup_plan *out)
 {
     const struct choosing c = {arena, catalog, request, arena_alloc(arena, (catalog->count + 1) * sizeof(void *))};
+    *out = (struct backup_plan){0};
     bool pinned = request->backup != NULL && !backup_restore_goal_is_latest(request->aim);
     const char *unreadable = catalog->unreadable_count == 0 || pinned
                                  ? NULL
@@ -339,4 +386,33 @@ const char *backup_choose(struct arena *arena, const struct backup_catalog *cata
                     arena_printf(arena, "%s may be newer, but was not used because it has no manifest", orphan));
     }
     return error;
+}
+
+/* --- recommending ------------------------------------------------------------------------------------------------- */
+
+uint64_t backup_recommend(struct arena *arena, const struct backup_catalog *catalog, struct backup_restore_goal aim,
+                          const char **advice)
+{
+    const struct choosing c = {arena, catalog, &(struct backup_request){.aim = aim}, NULL};
+    const struct backup_lineage *best = end_of_chain(catalog);
+    const char *reason;
+    if (best == NULL || aim.index != 0) {
+        return 0;
+    }
+    if (aim.time_s != 0) {
+        best = only_one_that(&c, covers_time);
+        reason = arena_printf(arena, "only this one covers %s", backup_time_text(arena, aim.time_s));
+    } else if (aim.revision != 0) {
+        best = only_one_that(&c, covers_revision);
+        reason = arena_printf(arena, "only this one has revision %" PRId64, aim.revision);
+    } else {
+        reason = "this one is the last. It lacks the writes that earlier restores left out";
+    }
+    if (best == NULL) {
+        return 0;
+    }
+    *advice = arena_printf(arena,
+                           "Lineage %" PRIx64 " is recommended: each lineage took over from the one before it, and %s.",
+                           best->about.id, reason);
+    return best->about.id;
 }

@@ -27,6 +27,12 @@ struct backup_request {
 const char *backup_choose(struct arena *arena, const struct backup_catalog *catalog,
                           const struct backup_request *request, struct backup_plan *out);
 
+/* Returns the ID of the lineage to recommend if backup_choose asks for one, and sets *advice to sentences that name it
+ * and say why. Returns 0 unless the lineages form one chain, in which each took its parent's place and the parent
+ * stopped. A time or a revision must also belong to only one of them. */
+uint64_t backup_recommend(struct arena *arena, const struct backup_catalog *catalog, struct backup_restore_goal aim,
+                          const char **advice);
+
 /* The lineage that has replaced this one; NULL = it is a head. */
 const struct backup_lineage *backup_successor(const struct backup_catalog *catalog,
                                               const struct backup_lineage *lineage);

@@ -41,6 +41,7 @@ struct backup_plan {
     const char *warning;      /* what the result lacks, or may lack; NULL = nothing */
     const char *time_warning; /* the result may be older than the requested time; NULL = it is not */
     bool chosen_by_time;      /* see backup_request.read_only */
+    bool needs_lineage;       /* backup_choose failed because several lineages fit the request */
 };
 
 /* backup (may be NULL): the one to start from. allow_incomplete: the latest state may end at a gap.

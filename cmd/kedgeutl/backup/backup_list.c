@@ -215,6 +215,10 @@ static void print_tables(struct listing *l)
         buffer_printf(&l->out, "The destination has no backups.\n");
     } else if (catalog->count > 1 && l->restored == NULL) {
         buffer_printf(&l->out, "\nA restore of the latest state needs --lineage.\n");
+        const char *advice;
+        if (backup_recommend(l->arena, catalog, (struct backup_restore_goal){0}, &advice) != 0) {
+            buffer_printf(&l->out, "%s\n", advice);
+        }
     }
 }
 

@@ -206,6 +206,12 @@ static bool is_data_dir(struct cli_call *call, const char *what)
            files.is_set_aside;
 }
 
+static bool is_destination(struct cli_call *call, const char *what)
+{
+    const char *name = split(call, what, &(struct backup_restore_goal){0});
+    return restore_point_looks_like_destination(&call->arena, name) && !is_data_dir(call, what);
+}
+
 /* Whether a file exists under the name before an "@" that split() did not accept. */
 static bool has_bad_suffix(struct arena *arena, const char *name)
 {
@@ -216,7 +222,9 @@ static bool has_bad_suffix(struct arena *arena, const char *name)
 
 int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix, bool values, struct diff_side *out)
 {
+    const char *other = what == call->args[0] ? call->args[1] : call->args[0];
     struct restore_point past = {.read_only = true,
+                                 .beside_destination = is_destination(call, other),
                                  .shares_flags = is_data_dir(call, call->args[0]) != is_data_dir(call, call->args[1])};
     const char *name = split(call, what, &past.aim);
     *out = (struct diff_side){0};

@@ -7,6 +7,7 @@
 #include "base/text/rfc3339.h"
 #include "cmd/kedgeutl/identity.h"
 #include "cmd/kedgeutl/member_files.h"
+#include "cmd/kedgeutl/restore/restore_advice.h"
 #include "snapshot/s3/object_url.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -116,7 +117,8 @@ static const char *find_in_file(struct arena *arena, const char *path, const str
                                    ? backup_manifest_time_of(manifest, past->aim.revision)
                                    : backup_manifest_state_s(manifest);
     }
-    if (request->backup != NULL || request->lineage != 0 || past->aim.index != 0) {
+    const bool selects_lineage = request->lineage != 0 && !past->beside_destination;
+    if (request->backup != NULL || selects_lineage || past->aim.index != 0) {
         return arena_printf(arena,
                             "%s is a single file: --lineage, --backup and --raft-index need a directory or a bucket",
                             redact_url(arena, path));
@@ -186,7 +188,7 @@ static const char *find_in_data_dir(struct arena *arena, const struct member_fil
 /* --- any source --------------------------------------------------------------------------------------------------- */
 
 /* A bucket has no directories, so guess from the name. */
-static bool looks_like_destination(struct arena *arena, const char *where)
+bool restore_point_looks_like_destination(struct arena *arena, const char *where)
 {
     struct stat about;
     const char *name;
@@ -235,7 +237,7 @@ int restore_point_reach(struct cli_call *call, const char *where, const char *ba
     if (status != CLI_OK) {
         return status;
     }
-    bool is_destination = looks_like_destination(arena, where);
+    bool is_destination = restore_point_looks_like_destination(arena, where);
     const char *error = is_destination ? destination_open(arena, where, &past->destination) : NULL;
     struct member_files files;
     if (past->wal_dir == NULL || cli_given(call, "source-wal-dir")) {
@@ -260,6 +262,9 @@ int restore_point_reach(struct cli_call *call, const char *where, const char *ba
     }
     request.read_only = past->read_only;
     error = error != NULL ? error : backup_choose(arena, &past->destination.catalog, &request, &past->plan);
+    if (past->plan.needs_lineage) {
+        return cli_fail(CLI_ERROR, "%s%s", error, restore_advice(call, past));
+    }
     error = error != NULL ? error : restore_point_build(arena, where, backend, past);
     return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s", error);
 }

@@ -27,9 +27,10 @@ struct restore_point {
     int64_t at_revision; /* ignore later revisions in the file; 0 = use all */
     const struct age_keys *keys;
     const volatile sig_atomic_t *stop;
-    const char *wal_dir; /* of a data directory; set it to give --source-wal-dir a default */
-    bool read_only;      /* as in backup_request */
-    bool shares_flags;   /* a data directory is compared with backups, so each ignores the other's flags */
+    const char *wal_dir;     /* of a data directory; set it to give --source-wal-dir a default */
+    bool read_only;          /* as in backup_request */
+    bool shares_flags;       /* a data directory is compared with backups, so each ignores the other's flags */
+    bool beside_destination; /* the source is compared with a destination, to which --lineage applies too */
 
     /* The manifest of the source backup. NULL for a snapshot file without one. */
     const struct backup_manifest *backup;
@@ -48,8 +49,9 @@ struct restore_point {
 int restore_point_parse_goal(struct cli_call *call, struct backup_restore_goal *aim);
 /* The same for --at alone, which must have been given. */
 int restore_point_parse_at(struct cli_call *call, int64_t *time_s);
-/* Fills in *past, which must be zeroed except for `aim` and optionally `wal_dir`, `read_only`, `shares_flags`
- * and `stop` (nonzero interrupts the work). `backend` is the directory for a temporary database; NULL = the default.
+/* Fills in *past, which must be zeroed except for `aim` and optionally `wal_dir`, `read_only`, `shares_flags`,
+ * `beside_destination` and `stop` (nonzero interrupts the work). `backend` is the directory for a temporary database;
+ * NULL = the default.
  * Returns CLI_OK, or prints an error and returns an exit status. Call restore_point_end in either case. */
 int restore_point_reach(struct cli_call *call, const char *where, const char *backend, struct restore_point *past);
 /* restore_point_parse_goal and restore_point_reach together, for a command that only reads its first argument. */
@@ -57,6 +59,8 @@ int restore_point_find(struct cli_call *call, const char *backend, const volatil
                        struct restore_point *out);
 void restore_point_end(struct restore_point *past);
 
+/* True for any directory, and for an s3:// URL that does not seem to name a snapshot. */
+bool restore_point_looks_like_destination(struct arena *arena, const char *where);
 /* Parses a time with its zone. Fractions of a second are cut off. */
 bool restore_point_time(const char *text, int64_t *time_s);
 /* Whether the backup is encrypted, and no key was given. */

@@ -13,7 +13,7 @@
 #define HERE "http://a:2380,http://b:2380"
 #define ELSEWHERE "http://a:23801"
 
-enum { PRODUCTION = 0xa1, CHILD = 0xb2 };
+enum { PRODUCTION = 0xa1, CHILD = 0xb2, THIRD = 0xd3 };
 
 struct fixture {
     char directory[64];
@@ -277,6 +277,89 @@ static void test_a_second_bump_goes_past_the_first(void **state)
     assert_int_equal(backup_bump(&f->catalog, f->plan.lineage, 15, 10), 30); /* the child is at revision 30 */
 }
 
+/* At second 200, a third lineage starts on production's hosts. It takes a backup at revision 50. */
+static void restore_again(struct fixture *f, uint64_t parent, int64_t fork_revision)
+{
+    assert_non_null(choose(f, latest));
+    f->writer.lineage = (struct kv_lineage){.id = THIRD,
+                                            .origin = KV_LINEAGE_RESTORE,
+                                            .parent = parent,
+                                            .fork_revision = fork_revision,
+                                            .start_s = NOON + 200};
+    f->writer.parent_end = backup_catalog_lineage(&f->catalog, parent)->end;
+    add_backup(f, 50, 210);
+}
+
+/* lineage 0 = no recommendation. */
+static void expect_advice(struct fixture *f, struct backup_request request, uint64_t lineage, const char *words)
+{
+    const char *advice = "";
+    expect_refusal(f, request, "Choose one");
+    assert_true(f->plan.needs_lineage);
+    assert_int_equal(backup_recommend(&f->arena, &f->catalog, request.aim, &advice), lineage);
+    if (strstr(advice, words) == NULL) {
+        fail_msg("expected advice with \"%s\", got: %s", words, advice);
+    }
+    request.lineage = lineage;
+    if (lineage != 0) {
+        assert_null(choose(f, request));
+        assert_int_equal(f->plan.lineage->about.id, lineage);
+    }
+}
+
+static void test_a_chain_of_restores_gets_a_recommendation(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 12, HERE);
+    expect_advice(f, latest, CHILD, "Lineage b2 is recommended");
+    restore_again(f, CHILD, 25);
+    expect_advice(f, latest, THIRD, "the last");
+    expect_advice(f, at_second(110), CHILD, "covers 2026-11-23T12:01:50Z");
+    expect_advice(f, at_second(210), THIRD, "covers");
+    expect_advice(f, at_revision(22), CHILD, "has revision 22");
+    expect_advice(f, at_revision(40), THIRD, "has revision 40");
+}
+
+static void test_a_point_in_two_lineages_or_in_none_gets_no_recommendation(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 12, HERE);
+    expect_advice(f, at_revision(15), 0, "");
+    expect_advice(f, at_revision(31), 0, "");
+    expect_advice(f, at_second(500), 0, "");
+    expect_advice(f, (struct backup_request){.aim.index = 30}, 0, "");
+}
+
+static void test_siblings_get_no_recommendation(void **state)
+{
+    fork_production(*state, KV_LINEAGE_RESTORE, 12, HERE);
+    restore_again(*state, PRODUCTION, 11);
+    expect_advice(*state, latest, 0, "");
+    expect_advice(*state, at_second(210), 0, "");
+}
+
+static void test_a_cluster_on_other_addresses_gets_no_recommendation(void **state)
+{
+    fork_production(*state, KV_LINEAGE_RESTORE, 12, ELSEWHERE);
+    expect_advice(*state, latest, 0, "");
+}
+
+static void test_a_parent_that_keeps_running_prevents_a_recommendation(void **state)
+{
+    fork_production(*state, KV_LINEAGE_RESTORE, 12, HERE);
+    add_segment(*state, 21, 22, 50);
+    expect_advice(*state, latest, 0, "");
+}
+
+static void test_a_second_cluster_prevents_a_recommendation(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 12, HERE);
+    f->writer.lineage.id = THIRD;
+    add_backup(f, 5, 300);
+    expect_advice(f, latest, 0, "");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -295,6 +378,12 @@ int main(void)
         TEST(test_an_upgraded_cluster_continues_the_files_of_older_releases),
         TEST(test_files_of_older_releases_that_go_back_need_a_choice),
         TEST(test_a_second_bump_goes_past_the_first),
+        TEST(test_a_chain_of_restores_gets_a_recommendation),
+        TEST(test_a_point_in_two_lineages_or_in_none_gets_no_recommendation),
+        TEST(test_siblings_get_no_recommendation),
+        TEST(test_a_cluster_on_other_addresses_gets_no_recommendation),
+        TEST(test_a_parent_that_keeps_running_prevents_a_recommendation),
+        TEST(test_a_second_cluster_prevents_a_recommendation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
