@@ -4,7 +4,7 @@
 #include "base/text/escape.h"
 #include "base/text/redact.h"
 #include "core/health/vitals.h"
-#include "snapshot/backup/backup_plan.h"
+#include "snapshot/backup/backup_choose.h"
 
 #define MAX_STORED 50
 #define HANG_MS 60000
@@ -56,11 +56,12 @@ static void summarize_backups(struct backup_summary *summary, const struct backu
     }
 }
 
-static void summarize_spans(struct backup_summary *summary, const struct backup_lineage *lineage)
+static void summarize_spans(struct backup_summary *summary, const struct backup_catalog *catalog,
+                            const struct backup_lineage *lineage)
 {
     Kedgepb__Backups *out = &summary->backups;
-    struct backup_span *spans = arena_alloc(&summary->arena, (lineage->backup_count + 1) * sizeof *spans);
-    size_t count = lineage->segment_count == 0 ? 0 : backup_spans(lineage, spans);
+    struct backup_span *spans;
+    size_t count = backup_archived_spans(&summary->arena, catalog, lineage, &spans);
     out->spans = arena_alloc(&summary->arena, (count + 1) * sizeof *out->spans);
     for (size_t i = count > MAX_STORED ? count - MAX_STORED : 0; i < count; i++) {
         Kedgepb__RestorableSpan *span = vitals_new(&summary->arena, RestorableSpan, restorable_span);
@@ -93,7 +94,7 @@ static int list_job(struct backup_job *job)
             "it shows none of the earlier backups; check that it is mounted, and that nothing deleted them";
     } else if (lineage != NULL) {
         summarize_backups(summary, lineage);
-        summarize_spans(summary, lineage);
+        summarize_spans(summary, &catalog, lineage);
     }
     backup_catalog_free(&catalog);
     return error;

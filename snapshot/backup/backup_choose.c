@@ -136,6 +136,29 @@ bool backup_are_related(const struct backup_catalog *catalog, const struct backu
     return a->cluster_id == b->cluster_id || root_of(catalog, a) == root_of(catalog, b);
 }
 
+size_t backup_archived_spans(struct arena *arena, const struct backup_catalog *catalog,
+                             const struct backup_lineage *lineage, struct backup_span **out)
+{
+    size_t count = 0, backup_count = 0;
+    for (size_t i = 0; i < catalog->count; i++) {
+        backup_count += catalog->lineages[i].backup_count;
+    }
+    struct backup_span *own = arena_alloc(arena, (backup_count + 1) * sizeof *own);
+    struct backup_span *all = arena_alloc(arena, (backup_count + 1) * sizeof *all);
+    int64_t until_s = INT64_MAX; /* a parent that kept running is another cluster from then on */
+    for (size_t i = 0; i < catalog->count && lineage != NULL; i++) {
+        const size_t own_count = lineage->segment_count == 0 ? 0 : backup_spans(lineage, own);
+        /* Edited manifests can form a cycle, so the count needs a limit. */
+        for (size_t s = 0; s < own_count && own[s].from_s <= until_s && count < backup_count; s++) {
+            all[count++] = (struct backup_span){own[s].from_s, own[s].to_s < until_s ? own[s].to_s : until_s};
+        }
+        until_s = lineage->about.start_s;
+        lineage = parent_of(catalog, lineage);
+    }
+    *out = all;
+    return backup_spans_join(all, count);
+}
+
 uint64_t backup_bump(const struct backup_catalog *catalog, const struct backup_lineage *lineage, int64_t revision,
                      uint64_t step)
 {

@@ -37,6 +37,11 @@ uint64_t backup_recommend(struct arena *arena, const struct backup_catalog *cata
 const struct backup_lineage *backup_successor(const struct backup_catalog *catalog,
                                               const struct backup_lineage *lineage);
 
+/* The times that the WAL archive can restore, of a lineage and of its ancestors until their children started. Sets *out
+ * to disjoint spans in ascending order, in the arena, and returns their number. */
+size_t backup_archived_spans(struct arena *arena, const struct backup_catalog *catalog,
+                             const struct backup_lineage *lineage, struct backup_span **out);
+
 /* True if the two have the same cluster id or a common ancestor. */
 bool backup_are_related(const struct backup_catalog *catalog, const struct backup_lineage *a,
                         const struct backup_lineage *b);

@@ -41,9 +41,23 @@ static int by_start(const void *a, const void *b)
     return (x->from_s > y->from_s) - (x->from_s < y->from_s);
 }
 
+size_t backup_spans_join(struct backup_span *spans, size_t count)
+{
+    size_t joined = 0;
+    qsort(spans, count, sizeof *spans, by_start);
+    for (size_t i = 1; i < count; i++) {
+        if (spans[i].from_s > spans[joined].to_s + 1) {
+            spans[++joined] = spans[i];
+        } else if (spans[i].to_s > spans[joined].to_s) {
+            spans[joined].to_s = spans[i].to_s;
+        }
+    }
+    return count == 0 ? 0 : joined + 1;
+}
+
 size_t backup_spans(const struct backup_lineage *lineage, struct backup_span *out)
 {
-    size_t count = 0, joined = 0;
+    size_t count = 0;
     for (size_t i = 0; i < lineage->backup_count; i++) {
         const struct backup_manifest *backup = &lineage->backups[i];
         if (backup_manifest_is_good(backup)) {
@@ -52,15 +66,7 @@ size_t backup_spans(const struct backup_lineage *lineage, struct backup_span *ou
                                      .to_s = backup_reach(lineage, backup).end.time_s};
         }
     }
-    qsort(out, count, sizeof *out, by_start);
-    for (size_t i = 1; i < count; i++) {
-        if (out[i].from_s > out[joined].to_s + 1) {
-            out[++joined] = out[i];
-        } else if (out[i].to_s > out[joined].to_s) {
-            out[joined].to_s = out[i].to_s;
-        }
-    }
-    return count == 0 ? 0 : joined + 1;
+    return backup_spans_join(out, count);
 }
 
 /* --- planning ----------------------------------------------------------------------------------------------------- */

@@ -26,6 +26,8 @@ struct backup_span {
 };
 /* Stores the lineage's disjoint spans in ascending order, and returns their number. `out` needs one span per backup. */
 size_t backup_spans(const struct backup_lineage *lineage, struct backup_span *out);
+/* Sorts the spans and joins those that touch, in place. Returns how many remain. */
+size_t backup_spans_join(struct backup_span *spans, size_t count);
 
 struct backup_plan {
     const struct backup_lineage *lineage;

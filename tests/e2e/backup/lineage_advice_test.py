@@ -4,10 +4,12 @@ import json
 import os
 import shlex
 import shutil
+import time
 
 import pytest
 
 from harness import programs
+from harness.clients.findings import vitals
 from harness.clients.metrics_page import metric
 from harness.init_cluster import InitCluster, done, refused
 from harness.member import Member
@@ -109,6 +111,20 @@ def test_open_diff_and_undelete(site):
         result = kedgeutl("diff", site.backups, servers, *flags)
         check(f"xxxxx@{member.endpoint}@{revision} " in command_in(result, lineage), result)
         check("hunter2" not in result.errors and "in place of xxxxx" in result.errors, result)
+
+
+def test_the_console_has_the_times_from_before_a_restore(site):
+    member = site.member(ARCHIVE)
+    start_archiving(member)
+    at, _ = live_through_a_mistake(member, "first")
+    site.restore(member, f"--at={at}", "--bump-revision=auto")
+    start_archiving(member)
+
+    def has_that_time(span):
+        start, end = (time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(int(span[name]))) for name in ("from", "until"))
+        return start <= at <= end
+
+    wait_for("a span of the parent", lambda: any(map(has_that_time, vitals(member)["backups"].get("spans", []))))
 
 
 def test_a_second_restore_of_a_cluster():

@@ -360,6 +360,24 @@ static void test_a_second_cluster_prevents_a_recommendation(void **state)
     expect_advice(f, latest, 0, "");
 }
 
+static void test_the_spans_include_the_parent_until_the_child_started(void **state)
+{
+    struct fixture *f = *state;
+    struct backup_span *spans;
+    fork_production(f, KV_LINEAGE_RESTORE, 12, HERE);
+    add_segment(f, 21, 22, 105);
+    add_backup(f, 23, 300);
+    f->writer.lineage.id = CHILD;
+    f->writer.cluster_id = 0xc2;
+    add_segment(f, 31, 35, 120);
+    expect_choice(f, (struct backup_request){.lineage = CHILD}, CHILD, 30);
+    assert_int_equal(backup_archived_spans(&f->arena, &f->catalog, f->plan.lineage, &spans), 2);
+    assert_int_equal(spans[0].from_s, NOON + 10);
+    assert_int_equal(spans[0].to_s, NOON + 100);
+    assert_int_equal(spans[1].from_s, NOON + 110);
+    assert_int_equal(spans[1].to_s, NOON + 120);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -384,6 +402,7 @@ int main(void)
         TEST(test_a_cluster_on_other_addresses_gets_no_recommendation),
         TEST(test_a_parent_that_keeps_running_prevents_a_recommendation),
         TEST(test_a_second_cluster_prevents_a_recommendation),
+        TEST(test_the_spans_include_the_parent_until_the_child_started),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
