@@ -45,7 +45,8 @@ struct repair_replace {
 /* repair_promote.c */
 struct repair_promote {
     bool busy, over;
-    unsigned timely_reads; /* consecutive reads that finished in time */
+    unsigned timely_reads;     /* consecutive reads that finished in time */
+    size_t proposed_at_voters; /* how many voters there were at the proposal that is in flight; 0 = none is */
     uint64_t due_ms;
     struct core_request request;
 };

@@ -4,7 +4,6 @@
 #include "base/canary.h"
 #include "base/text/escape.h"
 #include "kv/cluster/lineage.h"
-#include "raft/wal/takeover_file.h"
 
 #define MAX_AGE_MS (INT64_MAX >> 2)
 
@@ -289,8 +288,10 @@ bool takeover_dismisses(const Kedgepb__History *recovery, const Kedgepb__History
     if (member->id == command->replaced) {
         return !command->pending;
     }
-    if (member->origin == KV_LINEAGE_BOOTSTRAP) {
-        return true; /* a second bootstrap */
+    /* A second bootstrap. 0.2.0 tells its origin only to a running member, which then decides again. */
+    if (member->origin == KV_LINEAGE_BOOTSTRAP ||
+        (member->origin == KV_LINEAGE_LEGACY && member->standing->has_quorum)) {
+        return true;
     }
     const bool is_choice = member->origin == KV_LINEAGE_FORCE_NEW || member->origin == KV_LINEAGE_RESTORE;
     return !command->pending && (!is_choice || member->standing->source != 0);

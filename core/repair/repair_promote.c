@@ -26,6 +26,7 @@ static void proposal_done(struct core_request *request, int error, ProtobufCMess
     struct core *core = request->owner;
     core->repair.promote.busy = false;
     core->repair.promote.timely_reads = 0;
+    core->repair.promote.proposed_at_voters = 0;
 }
 
 bool core_promotes_self(const struct core *core)
@@ -65,9 +66,23 @@ static unsigned needed_reads(const struct core *core)
     return TIMELY_READS_AFTER_RESTORE;
 }
 
+/* Raft drops a change of members while another one is pending. A learner that waited for its proposal to time out would
+ * leave the cluster with two voters for that long. */
+static void give_up_overtaken_proposal(struct core *core)
+{
+    struct repair_promote *promote = &core->repair.promote;
+    if (promote->proposed_at_voters != 0 && promote->proposed_at_voters != kv_voter_count(core->kv)) {
+        core_cancel(core, &promote->request);
+        promote->busy = false;
+        promote->proposed_at_voters = 0;
+        promote->due_ms = core->now_ms;
+    }
+}
+
 void repair_promote_slice(struct core *core)
 {
     struct repair_promote *promote = &core->repair.promote;
+    give_up_overtaken_proposal(core);
     if (!is_waiting(core)) {
         return;
     }
@@ -97,6 +112,7 @@ void repair_promote_slice(struct core *core)
     event_add(core, &(struct core_event){.kind = CORE_EVENT_PROMOTING});
     promote->request = (struct core_request){.done = proposal_done, .owner = core};
     promote->busy = members_propose_promotion(core, &promote->request, core->config.member_id) == 0;
+    promote->proposed_at_voters = promote->busy ? kv_voter_count(core->kv) : 0;
 }
 
 uint64_t repair_promote_deadline(const struct core *core)

@@ -246,7 +246,10 @@ static struct start_decision resume_unless_stopped(const struct start_facts *f)
 static struct start_decision decide_outcast(const struct start_facts *f)
 {
     const struct survey *survey = &f->survey;
-    const bool has_successor = survey->started && survey->self->id != f->files.self.node_id && !survey->foreign &&
+    /* Peers without a history ID may be the old members of a restore, and still list this host under its old ID. */
+    const bool is_own_cluster =
+        f->files.takeover.command_ms != 0 ? survey->history == f->files.history : !survey->foreign;
+    const bool has_successor = survey->started && survey->self->id != f->files.self.node_id && is_own_cluster &&
                                !f->pending && !f->files.alone;
     if (survey->quorum && (survey->awaited ? may_become_learner(f) : has_successor)) {
         return get_new_id(f);

@@ -67,4 +67,8 @@ int kv_lineage_read(struct backend_read *read, struct kv_lineage *out);
 
 const char *kv_lineage_origin_name(enum kv_lineage_origin origin); /* such as "force-new-cluster" */
 
+/* A bit of a recovery's source (raft/wal/takeover_file.h): it ran on a member that had met another history, so the
+ * operator has chosen a side. */
+#define TAKEOVER_SOURCE_OVERRULES UINT64_C(1)
+
 #endif

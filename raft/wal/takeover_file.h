@@ -9,9 +9,6 @@
 #include "base/os/boot.h"
 #include "raft/wal/wal_fs.h"
 
-/* A bit of a recovery's `source`: it ran on a member that had met another history, so the operator has chosen a side. */
-#define TAKEOVER_SOURCE_OVERRULES UINT64_C(1)
-
 struct takeover_file {
     uint64_t member_id; /* the record is void for any other */
     int64_t command_ms; /* when the command ran, by this host's clock; 0 = there is no record */

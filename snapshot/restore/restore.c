@@ -9,7 +9,6 @@
 #include "kv/cluster/lineage.h"
 #include "kv/recovery/as_of_revision.h"
 #include "kv/recovery/validate.h"
-#include "raft/wal/takeover_file.h"
 #include "snapshot/build.h"
 #include "snapshot/restore/restore_log.h"
 #include "snapshot/restore/restore_place.h"

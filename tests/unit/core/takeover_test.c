@@ -3,7 +3,6 @@
 #include "core/takeover.h"
 #include "kv/cluster/lineage.h"
 #include "kv/raft_internal.pb-c.h"
-#include "raft/wal/takeover_file.h"
 #include <setjmp.h>
 #include <stdarg.h>
 
@@ -231,6 +230,7 @@ static void test_whom_a_recovery_dismisses(void **state)
         {with_history(old(1, AFTER_MS), 1, KV_LINEAGE_FORCE_NEW), false, true},
         {with_history(old(1, AFTER_MS), 0, KV_LINEAGE_LEGACY), true, true},
         {with_history(old(1, AFTER_MS), 2, KV_LINEAGE_BOOTSTRAP), true, true},
+        {serving(with_history(old(1, AFTER_MS), 2, KV_LINEAGE_LEGACY)), true, true},
         {with_history(old(1, AFTER_MS), 2, KV_LINEAGE_FORCE_NEW), false, false},
         {with_history(old(1, AFTER_MS), 2, KV_LINEAGE_RESTORE), false, false},
         {lone(1, false), false, true}, /* its ID is random, so the recovery's data descends from it */

@@ -306,6 +306,31 @@ static void test_a_learner_promotes_itself_after_keeping_up_for_ten_election_tim
     assert_int_equal(reported[3].outcomes[CORE_REPAIR_PROMOTED], 1);
 }
 
+/* Raft takes only one of two simultaneous changes of members. */
+static void test_two_learners_that_promote_themselves_at_once_both_succeed_soon(void **state)
+{
+    (void)state;
+    start(3, REPAIR);
+    for (size_t i = 0; i < 3; i++) {
+        c.beds[i].max_learners = 2;
+        restart(i);
+    }
+    const size_t leader = cluster_fixture_ready(&c);
+    add_learner(leader, 4);
+    add_learner(leader, 5);
+    for (size_t i = 3; i < 5; i++) {
+        bootstrap(i, 3, (struct core_config){.self_heal = SELF_HEAL_REPAIR, .promote_self = true});
+        c.beds[i].max_learners = 2;
+        restart(i);
+    }
+    c.count = 5;
+    for (unsigned steps = 0; steps < 200 && kv_voter_count(c.beds[leader].kv) == 3; steps++) {
+        cluster_fixture_advance(&c, 100);
+    }
+    cluster_fixture_advance(&c, 500);
+    assert_int_equal(kv_voter_count(c.beds[leader].kv), 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -319,6 +344,7 @@ int main(void)
         cmocka_unit_test_teardown(test_a_silent_member_is_replaced_and_the_request_can_be_repeated, finish),
         cmocka_unit_test_teardown(test_a_replacement_outlives_its_caller, finish),
         cmocka_unit_test_teardown(test_a_replacement_resumes_after_a_crash_between_its_steps, finish),
+        cmocka_unit_test_teardown(test_two_learners_that_promote_themselves_at_once_both_succeed_soon, finish),
         cmocka_unit_test_teardown(test_an_operators_removal_is_final, finish),
         cmocka_unit_test_teardown(test_two_of_five_are_replaced_one_after_the_other, finish),
         cmocka_unit_test_teardown(test_nobody_is_removed_while_the_cluster_has_another_problem, finish),

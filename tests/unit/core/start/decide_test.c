@@ -159,8 +159,25 @@ static void test_no_decision_breaks_a_rule(void **state)
     assert_int_equal(seen | not_drawn, (1U << (START_REFUSE + 1)) - 1);
 }
 
+static void test_old_members_without_a_history_id_do_not_stop_a_restored_member(void **state)
+{
+    (void)state;
+    const struct start_settings settings = {.self_heal = SELF_HEAL_REPAIR};
+    const struct kv_member old_self = {.id = NEW_ID, .name = "m3", .client_url_count = 1};
+    struct start_facts facts = {
+        .settings = &settings,
+        .files = {.damage = START_OUTCAST, .self = {OWN_ID, 1}, .history = 7, .takeover.command_ms = 1},
+        .surveys = 1,
+        .survey = {.members = &old_self, .member_count = 1, .self = &old_self, .started = true, .quorum = true}};
+    assert_int_equal(start_decide(&facts).action, START_RESUME);
+    facts.survey.history = facts.files.history;
+    assert_int_equal(start_decide(&facts).reason, START_NEEDS_NEW_ID);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_no_decision_breaks_a_rule)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_no_decision_breaks_a_rule),
+        cmocka_unit_test(test_old_members_without_a_history_id_do_not_stop_a_restored_member)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
