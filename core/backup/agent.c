@@ -3,6 +3,7 @@
 
 #include "base/budget.h"
 #include "base/log.h"
+#include "snapshot/backup/backup_retain.h"
 #include <stdlib.h>
 
 /* --- listing the destination -------------------------------------------------------------------------------------- */
@@ -16,10 +17,15 @@ static void report_other_lineages(const struct backup_agent *agent)
 {
     const struct survey *survey = &agent->survey;
     size_t lineages = 0, backups = 0;
+    /* A member that joins by a Raft snapshot proposes such a lineage, and learns its cluster's a moment later. */
+    const bool is_provisional = survey->lineage.origin == KV_LINEAGE_UPGRADE &&
+                                backup_catalog_lineage(&survey->catalog, survey->lineage.id) == NULL;
     for (size_t i = 0; i < survey->catalog.count; i++) {
-        if (survey->catalog.lineages[i].about.id != survey->lineage.id) {
+        const struct backup_lineage *other = &survey->catalog.lineages[i];
+        bool may_be_own = is_provisional && other->cluster_id == core_cluster_id(agent->config.core);
+        if (other->about.id != survey->lineage.id && !may_be_own) {
             lineages++;
-            backups += survey->catalog.lineages[i].backup_count;
+            backups += other->backup_count;
         }
     }
     log_info("writing backups to this lineage", log_hex("lineage", survey->lineage.id),
@@ -30,6 +36,28 @@ static void report_other_lineages(const struct backup_agent *agent)
                  log_str("target", agent->config.destination), log_uint("lineages", lineages),
                  log_uint("backups", backups),
                  log_str("advice", "see them with `kedgeutl backup list`, remove them with `kedgeutl backup prune`"));
+    }
+}
+
+static void report_other_snapshots(const struct backup_agent *agent)
+{
+    const struct backup_catalog *catalog = &agent->survey.catalog;
+    size_t count = 0;
+    const char *example = NULL;
+    for (size_t i = 0; i < catalog->orphan_count; i++) {
+        bool is_owned = false;
+        for (size_t k = 0; k < catalog->count && !is_owned; k++) {
+            is_owned = backup_owns_orphan(catalog, &catalog->lineages[k], catalog->orphans[i]);
+        }
+        if (!is_owned) {
+            count++;
+            example = catalog->orphans[i];
+        }
+    }
+    if (count > 0) {
+        log_warn("the destination also holds snapshots without a manifest, which retention leaves alone",
+                 log_str("target", agent->config.destination), log_uint("count", count), log_str("example", example),
+                 log_str("advice", "see them with `kedgeutl backup list`; they may belong to a CronJob or a script"));
     }
 }
 
@@ -92,6 +120,7 @@ static void surveyed(struct backup_job *job)
         } else {
             learn_history(agent, backup_agent_lineage_in(&survey->catalog, &survey->lineage));
             report_other_lineages(agent);
+            report_other_snapshots(agent);
         }
     } else if (job->error == 0) {
         learn_sharing(agent);

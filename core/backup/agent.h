@@ -60,7 +60,8 @@ struct backup_agent_stats {
     uint64_t successes, failures;
     int64_t last_failure_s;
     char last_error[BACKUP_REASON_BYTES];
-    bool failing; /* a backup or its retention failed, and this member has not taken one since */
+    bool failing;           /* a backup failed, and this member has not taken one since */
+    bool retention_failing; /* the last failure is that of the retention after this member's last backup */
 
     uint64_t segments, archive_failures, gaps;
     int64_t archived_s, archived_revision;   /* the end of the archive; archived_s is 0 while it fails */

@@ -22,6 +22,7 @@ void agent_failed(struct backup_agent *agent, const char *message, const char *e
     struct backup_agent_stats *stats = &agent->stats;
     stats->failures++;
     stats->failing = true;
+    stats->retention_failing = false;
     stats->last_failure_s = agent_wall_s(agent);
     snprintf(stats->last_error, sizeof stats->last_error, "%s", error);
     log_error(message, log_str("target", agent->config.destination), log_str("error", error));
@@ -29,6 +30,7 @@ void agent_failed(struct backup_agent *agent, const char *message, const char *e
 
 void agent_report_retention(struct backup_agent *agent, const struct backup_job *job, size_t removed)
 {
+    agent->stats.retention_failing = false;
     if (job->error == ERR_PERMISSION_DENIED) {
         if (!agent->warned_of_kept) {
             log_warn("the destination does not allow the removal of old backups", log_str("error", job->reason));
@@ -36,6 +38,8 @@ void agent_report_retention(struct backup_agent *agent, const struct backup_job 
         agent->warned_of_kept = true;
     } else if (job->error != 0) {
         agent_failed(agent, "failed to remove old backups", job->reason);
+        agent->stats.failing = false; /* the backup itself succeeded */
+        agent->stats.retention_failing = true;
     } else if (removed > 0) {
         log_info("removed old backups", log_uint("count", removed));
     }

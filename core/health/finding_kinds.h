@@ -51,6 +51,7 @@
     X(BACKUP_FAILING, "backup-failing", WARNING, "backup-failed")                                                      \
     X(BACKUP_OVERDUE, "backup-overdue", WARNING, "backup-overdue")                                                     \
     X(BACKUP_DAMAGED, "backup-damaged", WARNING, "damaged-backup")                                                     \
+    X(BACKUP_RETENTION, "backup-retention-failing", WARNING, "old-backups-not-removed")                                \
     X(ARCHIVE_FAILING, "wal-archive-failing", WARNING, "wal-archive-behind")                                           \
     X(ARCHIVE_LAGGING, "wal-archive-lagging", WARNING, "wal-archive-behind")                                           \
     X(CERTIFICATE_RELOAD, "certificate-reload-failed", WARNING, "certificates-not-reloaded")                           \

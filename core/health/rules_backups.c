@@ -16,6 +16,8 @@ struct merged_backups {
     struct member_set without_destination;
     struct member_view *failed;   /* the member with the newest failure, unless a backup succeeded since */
     struct member_view *archiver; /* a member whose last attempt to archive failed */
+    struct member_view *retainer; /* a member whose retention failed after the newest backup */
+    struct member_view *reader;   /* a member that cannot read a manifest */
     const Kedgepb__Backups *least_lag;
     const Kedgepb__StoredBackup *damaged; /* the newest one */
 };
@@ -43,6 +45,12 @@ static void merge_member(const struct cluster_view *view, struct member_view *me
     if (*backups->error != '\0' && backups->last_failure >= all->last_success &&
         (all->failed == NULL || backups->last_failure > all->failed->vitals->backups->last_failure)) {
         all->failed = member;
+    }
+    if (*backups->retention_error != '\0' && backups->last_failure >= all->last_success) {
+        all->retainer = member;
+    }
+    if (*backups->unreadable_manifest != '\0') {
+        all->reader = member;
     }
     if (backups->overdue_since > all->last_success &&
         (all->overdue_since == 0 || backups->overdue_since < all->overdue_since)) {
@@ -130,6 +138,26 @@ static void check_archive(struct report *report, const struct merged_backups *al
     }
 }
 
+static void check_retention(struct report *report, const struct merged_backups *all)
+{
+    const struct cluster_view *view = report->view;
+    if (all->without_destination.count > 0) {
+        return;
+    }
+    if (all->retainer != NULL) {
+        report_finding(report, FINDING_BACKUP_RETENTION, view_only(view, all->retainer),
+                       view_printf(view, "Backup retention is failing on %s: %s.", all->retainer->name,
+                                   view_escape(view, all->retainer->vitals->backups->retention_error)),
+                       "fix the cause or delete that file yourself, then run kedgectl backup now");
+    } else if (all->reader != NULL) {
+        report_finding(report, FINDING_BACKUP_RETENTION, view_only(view, all->reader),
+                       view_printf(view, "Retention cannot remove a backup whose manifest is unreadable on %s: %s.",
+                                   all->reader->name,
+                                   view_escape(view, all->reader->vitals->backups->unreadable_manifest)),
+                       "make the manifest readable, or delete it and its snapshot from the destination");
+    }
+}
+
 void check_backups(struct report *report)
 {
     const struct cluster_view *view = report->view;
@@ -155,7 +183,9 @@ void check_backups(struct report *report)
         report_finding(report, FINDING_BACKUP_DAMAGED, view_select(view, NULL),
                        view_printf(view, "The backup %s is damaged: %s.", view_escape(view, all.damaged->name),
                                    view_escape(view, all.damaged->damage)),
-                       "run kedgectl backup now and kedgectl backup verify, and check the destination's storage");
+                       "run kedgectl backup now and kedgectl backup verify, and check the destination's storage; "
+                       "then delete the damaged backup and its .json manifest");
     }
+    check_retention(report, &all);
     check_archive(report, &all);
 }

@@ -63,6 +63,8 @@ Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *report, struct aren
         backups->destination = (char *)(uintptr_t)protobuf_c_empty_string;
         backups->error = without_details(backups->error);
         backups->archive_error = without_details(backups->archive_error);
+        backups->retention_error = without_details(backups->retention_error);
+        backups->unreadable_manifest = without_details(backups->unreadable_manifest);
         backups->destination_error = without_details(backups->destination_error);
     }
     return copy;

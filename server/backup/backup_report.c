@@ -96,6 +96,9 @@ static int list_job(struct backup_job *job)
         summarize_backups(summary, lineage);
         summarize_spans(summary, &catalog, lineage);
     }
+    if (catalog.unreadable_count > 0) {
+        summary->backups.unreadable_manifest = printable(&summary->arena, catalog.unreadable[0]);
+    }
     backup_catalog_free(&catalog);
     return error;
 }
@@ -210,6 +213,9 @@ Kedgepb__Backups *backup_report(struct backup_report_cache *cache, struct arena 
     out->encrypted = *backup->member->config->backup_encrypt != '\0';
     out->last_failure = stats->last_failure_s;
     out->error = printable(arena, stats->failing && last_s <= stats->last_failure_s ? stats->last_error : "");
+    if (stats->retention_failing && last_s <= stats->last_failure_s) {
+        out->retention_error = printable(arena, stats->last_error);
+    }
     out->overdue_since = overdue_since(cache, last_s, now_s);
     out->next = backup_schedule_next(&settings->schedule, now_s);
     out->archive_enabled = settings->archive_interval_ms > 0;

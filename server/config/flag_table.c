@@ -297,7 +297,7 @@ const struct flag_info flag_table[] = {
      "@weekly; empty = only on request", FLAG_MUST_AGREE},
     {"backup-keep", FLAG_STRING, FLAG_OWN, "last=7,hourly=24,daily=7,weekly=4", NULL, AT(backup_keep), OWN,
      "backup retention: a number of backups, all, or CLASS=COUNT,... where CLASS is last, hourly, daily, weekly, "
-     "monthly or yearly", FLAG_MUST_AGREE},
+     "monthly or yearly; add wal=DURATION, such as wal=7d, to limit the WAL archive", FLAG_MUST_AGREE},
     {"backup-compress", FLAG_ENUM, FLAG_OWN, "none", "none|zstd", AT(backup_compress), OWN,
      "backup compression: none or zstd; decompress with zstd -d before using etcd's tools", FLAG_SHOULD_AGREE},
     {"backup-encrypt", FLAG_STRING, FLAG_OWN, "", NULL, AT(backup_encrypt), OWN,

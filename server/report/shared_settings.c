@@ -225,7 +225,12 @@ static struct value retention(struct arena *arena, const char *text)
     for (size_t i = 0; i < BACKUP_CLASSES; i++) {
         counts = append(arena, counts, number(arena, policy.count[i]));
     }
-    return policy.all ? (struct value){.text = "all"} : (struct value){.text = text, .canonical = counts};
+    if (policy.wal_s > 0) { /* without the term, the value must equal that of a release that lacks it */
+        counts = append(arena, counts, number(arena, (uint64_t)policy.wal_s));
+    } else if (policy.all) {
+        return (struct value){.text = "all"};
+    }
+    return (struct value){.text = text, .canonical = counts};
 }
 
 /* Abbreviated as in a backup's manifest. */

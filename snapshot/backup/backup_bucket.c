@@ -466,7 +466,7 @@ static bool is_old(struct bytes upload)
     return rfc3339_parse(text, &begun_s, &ignored) != NULL && begun_s < time(NULL) - OLD_S;
 }
 
-/* Aborts old uploads. A failure does not fail the backup, because a server may not support or allow listing them. */
+/* Aborts the owner's old uploads. A failure does not fail the backup, because a server may refuse to list them. */
 static int sweep(struct backup_target *target)
 {
     struct bucket *b = of(target);
@@ -480,7 +480,8 @@ static int sweep(struct backup_target *target)
     for (struct bytes rest = buffer_bytes(&xml); error == 0 && object_xml_next(&rest, "Upload", &item);) {
         char key[OBJECT_NAME_BYTES], upload[UPLOAD_BYTES];
         const char *name = object_xml_text(item, "Key", key, sizeof key) ? name_in(b, key) : NULL;
-        if (name != NULL && is_old(item) && object_xml_text(item, "UploadId", upload, sizeof upload)) {
+        bool is_own = name != NULL && target->owner.tag[0] != '\0' && strstr(name, target->owner.tag) != NULL;
+        if (is_own && is_old(item) && object_xml_text(item, "UploadId", upload, sizeof upload)) {
             error = give_up(b, name, upload);
         }
     }

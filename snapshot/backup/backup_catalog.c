@@ -66,10 +66,14 @@ static void read_files(struct backup_target *target, const struct backup_listing
     for (size_t i = 0; i < listing->count; i++) {
         const char *name = listing->items[i].name;
         char manifest[BACKUP_NAME_BYTES];
+        struct backup_claim claim;
         if (backup_name_is_manifest(name)) {
             read_manifest(target, listing, name, catalog, files);
         } else if (backup_segment_parse(name, &files->segments[files->segment_count])) {
             files->segment_count++;
+        } else if (backup_claim_parse(name, &claim)) {
+            catalog->claims = mem_realloc(catalog->claims, (catalog->claim_count + 1) * sizeof claim);
+            catalog->claims[catalog->claim_count++] = claim;
         } else if (backup_manifest_name_of(name, manifest) && backup_listing_find(listing, manifest) == NULL) {
             catalog->orphans[catalog->orphan_count++] = arena_printf(arena, "%s", name);
         }
@@ -173,6 +177,7 @@ int backup_catalog_read(struct backup_store *store, struct backup_catalog *out)
 void backup_catalog_free(struct backup_catalog *catalog)
 {
     free(catalog->lineages);
+    free(catalog->claims);
     arena_free(&catalog->arena);
     *catalog = (struct backup_catalog){0};
 }

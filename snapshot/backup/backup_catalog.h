@@ -4,6 +4,7 @@
 #ifndef SNAPSHOT_BACKUP_BACKUP_CATALOG_H
 #define SNAPSHOT_BACKUP_BACKUP_CATALOG_H
 
+#include "snapshot/backup/backup_claim.h"
 #include "snapshot/backup/backup_reach.h"
 
 struct backup_lineage {
@@ -26,6 +27,8 @@ struct backup_catalog {
     size_t unreadable_count;
     const char **orphans; /* names of snapshots without a manifest */
     size_t orphan_count;
+    struct backup_claim *claims;
+    size_t claim_count;
 
     struct arena arena; /* private */
 };

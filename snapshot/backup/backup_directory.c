@@ -1,5 +1,5 @@
-/* A local directory as a backup target. A file is written as .NAME.part under an flock, and gets its final name once
- * it is durable. That fails if that name is taken.
+/* A local directory as a backup target. A file is written as .NAME.CLUSTER.part under an flock, and gets its final name
+ * once it is durable. That fails if that name is taken. Without an owner, the temporary name is .NAME.part.
  *
  * Backups are dropped from the page cache. They would otherwise evict the database's pages, and reading them back
  * from memory would not verify the disk. */
@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/containers/list.h"
 #include "base/error.h"
+#include "base/log.h"
 #include "base/os/atomic_file.h"
 #include "base/os/deferred_unlink.h"
 #include "base/os/write_all.h"
@@ -15,13 +16,16 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define PART ".part"
+#define OLD_S 86400
 #define STRIDE ((uint64_t)8 << 20) /* data that was read is dropped from the page cache in strides of this size */
 
 struct directory {
@@ -32,6 +36,7 @@ struct directory {
     off_t written, settled;         /* bytes written, and bytes written back to the disk */
     struct snapshot_file file;      /* the file that is open for reading */
     struct snapshot_source passing; /* wraps `file`, and drops what was read from the page cache */
+    bool warned_of_parts;
 };
 
 static struct directory *of(struct backup_target *target)
@@ -233,6 +238,12 @@ static void abort_writing(struct backup_target *target)
     }
 }
 
+static char *part_name(const struct directory *d, const char *name)
+{
+    uint64_t cluster_id = d->target.owner.cluster_id;
+    return cluster_id == 0 ? mem_printf(".%s" PART, name) : mem_printf(".%s.%016" PRIx64 PART, name, cluster_id);
+}
+
 static bool has_name(int fd, const char *path)
 {
     struct stat is, named;
@@ -265,7 +276,7 @@ static int begin(struct backup_target *target, const char *name)
     CHECK(d->part == NULL);
     d->written = d->settled = 0;
     d->name = mem_strdup(name);
-    d->part = mem_printf(".%s" PART, name);
+    d->part = part_name(d, name);
     char *path = inside(d, d->part);
     d->fd = open_part(path, O_EXCL);
     int error = d->fd < 0 ? failed(d, "create", d->part) : 0;
@@ -327,7 +338,7 @@ static int commit(struct backup_target *target)
 static int put(struct backup_target *target, const char *name, struct bytes content)
 {
     struct directory *d = of(target);
-    char *part = mem_printf(".%s" PART, name), *from = inside(d, part), *to = inside(d, name);
+    char *part = part_name(d, name), *from = inside(d, part), *to = inside(d, name);
     struct directory writer = {.path = d->path, .part = part};
     int error = 0;
     writer.fd = open_part(from, 0); /* truncated only under the lock: another member may be writing it */
@@ -369,6 +380,33 @@ static bool is_part(const char *name)
     return strncmp(name, ".kedge-", 7) == 0 && len > strlen(PART) && strcmp(name + len - strlen(PART), PART) == 0;
 }
 
+/* The name of a WAL segment starts with its cluster's ID, and that of any other partial file ends with it. */
+static bool is_own_part(const struct directory *d, const char *name)
+{
+    char segment[32], ending[32];
+    snprintf(segment, sizeof segment, ".kedge-%016" PRIx64 "-log-", d->target.owner.cluster_id);
+    snprintf(ending, sizeof ending, ".%016" PRIx64 PART, d->target.owner.cluster_id);
+    return strncmp(name, segment, strlen(segment)) == 0 || strstr(name, ending) != NULL;
+}
+
+static void sweep_part(struct directory *d, int directory_fd, const char *name)
+{
+    struct stat st;
+    if (is_own_part(d, name)) {
+        int fd = openat(directory_fd, name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+        if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0) {
+            unlinkat(directory_fd, name, 0);
+        }
+        if (fd >= 0) {
+            close(fd);
+        }
+    } else if (!d->warned_of_parts && fstatat(directory_fd, name, &st, 0) == 0 && st.st_mtime < time(NULL) - OLD_S) {
+        d->warned_of_parts = true;
+        log_warn("the backup directory holds an old partial file that may not be this cluster's", log_str("name", name),
+                 log_str("advice", "delete it if no program is writing it"));
+    }
+}
+
 static int sweep(struct backup_target *target)
 {
     struct directory *d = of(target);
@@ -377,14 +415,8 @@ static int sweep(struct backup_target *target)
         return failed(d, "read", NULL);
     }
     for (struct dirent *entry; (entry = readdir(stream)) != NULL;) {
-        int fd = is_part(entry->d_name)
-                     ? openat(dirfd(stream), entry->d_name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
-                     : -1;
-        if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0) {
-            unlinkat(dirfd(stream), entry->d_name, 0);
-        }
-        if (fd >= 0) {
-            close(fd);
+        if (is_part(entry->d_name)) {
+            sweep_part(d, dirfd(stream), entry->d_name);
         }
     }
     closedir(stream);

@@ -1,6 +1,7 @@
 /* Formats and parses backup file names and JSON manifests. */
 #include "snapshot/backup/backup_manifest.h"
 
+#include "base/check.h"
 #include "base/crc32c.h"
 #include "base/text/gojson.h"
 #include "base/text/json_field.h"
@@ -17,7 +18,7 @@
 #define TIME_FORMAT "%Y%m%dT%H%M%SZ"
 #define TIME_LEN 16
 #define CHECKSUM "checksum"
-#define MEMBER_LEN 10 /* "-m8e9e05c5" */
+#define MEMBER_LEN (BACKUP_TAG_BYTES - 1)
 
 /* --- names -------------------------------------------------------------------------------------------------------- */
 
@@ -37,13 +38,18 @@ void backup_time_rfc3339(int64_t time_s, char *out)
     strftime(out, BACKUP_TIME_BYTES, "%Y-%m-%dT%H:%M:%SZ", &tm);
 }
 
+void backup_writer_tag(uint64_t member_id, uint64_t lineage, char *out)
+{
+    uint64_t writer = member_id ^ lineage; /* member IDs repeat after a restore */
+    snprintf(out, BACKUP_TAG_BYTES, "-m%08" PRIx32, (uint32_t)(writer ^ writer >> 32));
+}
+
 void backup_manifest_set_name(struct backup_manifest *note)
 {
-    char time[BACKUP_TIME_BYTES], member[MEMBER_LEN + 1] = "";
+    char time[BACKUP_TIME_BYTES], member[BACKUP_TAG_BYTES] = "";
     backup_time_print(note->time_s, time);
     if (note->names_member) {
-        uint64_t writer = note->member_id ^ note->lineage.id; /* member IDs repeat after a restore */
-        snprintf(member, sizeof member, "-m%08" PRIx32, (uint32_t)(writer ^ writer >> 32));
+        backup_writer_tag(note->member_id, note->lineage.id, member);
     }
     snprintf(note->name, sizeof note->name, PREFIX "%s-r%" PRId64 "%s" PLAIN "%s%s", time, note->revision, member,
              note->zstd ? PACKED : "", note->recipients[0] != '\0' ? SEALED : "");
@@ -99,6 +105,13 @@ bool backup_name_is_manifest(const char *name)
     int64_t time_s;
     size_t stem = stem_of(name, &time_s);
     return stem > 0 && strcmp(name + stem, ".json") == 0;
+}
+
+int64_t backup_name_revision(const char *text)
+{
+    const char *revision = strstr(text, "-r");
+    CHECK(revision != NULL);
+    return strtoll(revision + 2, NULL, 10);
 }
 
 bool backup_manifest_name_of(const char *name, char *out)

@@ -11,6 +11,7 @@
 #include "kv/cluster/lineage.h"
 
 enum { BACKUP_TIME_BYTES = 32, BACKUP_MOMENTS_BYTES = 1536, BACKUP_NAME_BYTES = 64, BACKUP_MANIFEST_MAX_BYTES = 16384 };
+enum { BACKUP_TAG_BYTES = 11 };
 
 /* A point in a lineage's history. */
 struct backup_point {
@@ -54,6 +55,8 @@ void backup_time_print(int64_t time_s, char *out);
 bool backup_time_parse(const char *text, int64_t *time_s);
 void backup_time_rfc3339(int64_t time_s, char *out);
 
+/* The part of a name that identifies its writer, such as "-m8e9e05c5". out: BACKUP_TAG_BYTES. */
+void backup_writer_tag(uint64_t member_id, uint64_t lineage, char *out);
 /* Sets `name` from the other fields, such as "kedge-20261123T030000Z-r123456.db". */
 void backup_manifest_set_name(struct backup_manifest *note);
 /* The name of a snapshot's manifest; false if `name` is not a backup's name. out: BACKUP_NAME_BYTES. */
@@ -61,6 +64,8 @@ bool backup_manifest_name_of(const char *name, char *out);
 /* True if this is the name of a kedge backup's snapshot. *time_s is the time in the name. */
 bool backup_name_parse(const char *name, int64_t *time_s);
 bool backup_name_is_manifest(const char *name);
+/* The revision in the name of a snapshot or a manifest, at the start of `text`. */
+int64_t backup_name_revision(const char *text);
 
 /* Adds a moment, which must be older than those in the list. False if the list is full. */
 bool backup_manifest_add_moment(struct backup_manifest *note, int64_t time_s, int64_t revision);

@@ -2,10 +2,12 @@
 #include "snapshot/backup/backup_policy.h"
 
 #include "base/text/gotext.h"
+#include <stdlib.h>
 #include <time.h>
 
 #define HOUR_S 3600
 #define DAY_S 86400
+#define MAX_DAY_DIGITS 5
 
 static const char *const class_names[BACKUP_CLASSES] = {"last", "hourly", "daily", "weekly", "monthly", "yearly"};
 
@@ -21,12 +23,33 @@ static const char *parse_count(struct arena *arena, const char *text, uint32_t *
     return NULL;
 }
 
-/* One "class=count", or a count alone. */
+/* Whole days, or a duration as Go writes it. */
+static const char *parse_wal(struct arena *arena, const char *text, int64_t *out_s)
+{
+    size_t digits = strspn(text, "0123456789");
+    int64_t duration_ns;
+    *out_s = 0;
+    if (digits <= MAX_DAY_DIGITS && strcmp(text + digits, "d") == 0) {
+        *out_s = strtoll(text, NULL, 10) * DAY_S;
+    } else if (gotext_duration(arena, text, &duration_ns) == NULL) {
+        *out_s = duration_ns / 1000000000;
+    }
+    if (*out_s <= 0) {
+        return arena_printf(arena, "invalid wal limit %s: expected a duration of at least 1s, such as 7d or 36h",
+                            gotext_quoted(arena, text));
+    }
+    return NULL;
+}
+
+/* One "class=count", a count alone, or "wal=duration". */
 static const char *parse_class(struct arena *arena, const char *word, struct backup_policy *out)
 {
     const char *equals = strchr(word, '=');
     if (equals == NULL) {
         return parse_count(arena, word, &out->count[BACKUP_LAST]);
+    }
+    if (strncmp(word, "wal=", 4) == 0) {
+        return parse_wal(arena, equals + 1, &out->wal_s);
     }
     for (int i = 0; i < BACKUP_CLASSES; i++) {
         if (strlen(class_names[i]) == (size_t)(equals - word) &&
@@ -34,7 +57,7 @@ static const char *parse_class(struct arena *arena, const char *word, struct bac
             return parse_count(arena, equals + 1, &out->count[i]);
         }
     }
-    return arena_printf(arena, "unknown class %s: expected last, hourly, daily, weekly, monthly or yearly",
+    return arena_printf(arena, "unknown class %s: expected last, hourly, daily, weekly, monthly, yearly or wal",
                         gotext_quoted(arena, arena_printf(arena, "%.*s", (int)(equals - word), word)));
 }
 
@@ -43,6 +66,10 @@ const char *backup_policy_parse(struct arena *arena, const char *text, struct ba
     *out = (struct backup_policy){.all = *text == '\0' || strcmp(text, "all") == 0};
     if (out->all) {
         return NULL;
+    }
+    if (strncmp(text, "all,wal=", 8) == 0) {
+        out->all = true;
+        return parse_wal(arena, text + 8, &out->wal_s);
     }
     for (const char *p = text;; p++) {
         size_t len = strcspn(p, ",");
@@ -107,6 +134,19 @@ static void choose_class(enum backup_class class, uint32_t wanted, struct backup
     }
 }
 
+/* The last good backup before the limit keeps its WAL, because a restore to the limit starts from it. */
+static void choose_wal(int64_t wal_s, struct backup_age *items, size_t count)
+{
+    const struct backup_age *newest = NULL;
+    bool has_base = false;
+    for (size_t i = 0; i < count; i++) {
+        newest = newest == NULL && items[i].good ? &items[i] : newest;
+        bool is_old = wal_s > 0 && newest != NULL && items[i].time_s <= newest->time_s - wal_s;
+        items[i].keep_wal = items[i].keep && !(is_old && has_base);
+        has_base |= is_old && items[i].good;
+    }
+}
+
 void backup_policy_choose(const struct backup_policy *keep, struct backup_age *items, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -126,4 +166,5 @@ void backup_policy_choose(const struct backup_policy *keep, struct backup_age *i
             items[i].keep = true;
         }
     }
+    choose_wal(keep->wal_s, items, count);
 }

@@ -4,7 +4,10 @@
  * yearly, in UTC. "" or "all" keeps everything.
  *
  * Only good backups count. The last good backup is always kept. A corrupt backup is kept for inspection as long as
- * an older good one is kept. */
+ * an older good one is kept.
+ *
+ * A kept backup also keeps the WAL up to the next backup. "wal=7d" limits that to the WAL that a restore to the seven days
+ * before the last good backup needs. It may follow "all" too. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_POLICY_H
 #define SNAPSHOT_BACKUP_BACKUP_POLICY_H
 
@@ -23,6 +26,7 @@ enum backup_class {
 struct backup_policy {
     bool all;
     uint32_t count[BACKUP_CLASSES];
+    int64_t wal_s; /* 0 = no limit */
 };
 
 /* NULL, or what is wrong with the text (in the arena). A policy that keeps nothing is refused. */
@@ -32,9 +36,10 @@ struct backup_age {
     int64_t time_s; /* in Unix seconds */
     bool good;      /* verified, and no corruption was found since */
     bool keep;      /* set by backup_policy_choose */
+    bool keep_wal;  /* likewise: the WAL from this backup to the next one is kept */
 };
 
-/* Sets `keep` in each item. The items must be sorted newest first. */
+/* Sets `keep` and `keep_wal` in each item. The items must be sorted newest first. */
 void backup_policy_choose(const struct backup_policy *keep, struct backup_age *items, size_t count);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "snapshot/backup/backup_claim.h"
 #include "snapshot/backup/backup_verify.h"
 #include "snapshot/stream/zstd.h"
 #include <openssl/crypto.h>
@@ -74,6 +75,8 @@ int backup_writer_begin(struct backup_writer *writer)
 {
     struct backup_target *target = writer->store->target;
     memcpy(writer->manifest.recipients, writer->store->recipients.names, sizeof writer->manifest.recipients);
+    target->owner.cluster_id = writer->manifest.cluster_id;
+    backup_writer_tag(writer->manifest.member_id, writer->manifest.lineage.id, target->owner.tag);
     int error = target->ops->sweep(target);
     error = error != 0 ? error : choose_name(writer);
     error = error != 0 ? error : target->ops->begin(target, writer->manifest.name);
@@ -178,14 +181,41 @@ static void clear(struct backup_writer *writer)
     writer->begun = false;
 }
 
+/* Another program may have taken the name meanwhile, and a claim must never cover its file. */
+static int put_claim(struct backup_store *store, const struct backup_claim *claim)
+{
+    struct backup_target *target = store->target;
+    struct snapshot_source *source;
+    int error = target->ops->open(target, claim->snapshot, &source);
+    if (error == 0) {
+        target->ops->close(target, source);
+        snprintf(store->reason, sizeof store->reason, "another writer has created %s", claim->snapshot);
+        return ERR_IO;
+    }
+    if (error == ERR_ABSENT) {
+        error = target->ops->put(target, claim->name, bytes_str(""));
+    }
+    return backup_store_result(store, error);
+}
+
 int backup_writer_commit(struct backup_writer *writer)
 {
     struct backup_target *target = writer->store->target;
     CHECK(writer->begun);
-    int error = backup_store_result(writer->store, target->ops->commit(target));
-    if (error == 0) {
+    const struct backup_claim claim = backup_claim_of(&writer->manifest);
+    const bool claims = !writer->manifest.names_member;
+    int error = claims ? put_claim(writer->store, &claim) : 0;
+    if (error != 0) {
+        return error;
+    }
+    error = backup_store_result(writer->store, target->ops->commit(target));
+    const bool is_named = error == 0;
+    if (is_named) {
         FAILPOINT(backupBeforeNote);
         error = backup_store_put_manifest(writer->store, &writer->manifest);
+    }
+    if (claims && (error == 0 || !is_named)) {
+        (void)target->ops->remove(target, claim.name); /* retention removes a claim that stays */
     }
     if (error == 0) {
         clear(writer);

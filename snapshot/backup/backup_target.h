@@ -48,7 +48,7 @@ struct backup_target_ops {
     int (*open)(struct backup_target *target, const char *name, struct snapshot_source **out);
     void (*close)(struct backup_target *target, struct snapshot_source *source);
 
-    /* Removes the partial files of writers that died. Files that are still being written stay. */
+    /* Removes the partial files that `owner` abandoned. Those of others stay, and so do files still being written. */
     int (*sweep)(struct backup_target *target);
     void (*free)(struct backup_target *target);
 };
@@ -58,6 +58,11 @@ struct backup_target {
     char reason[512];
     bool overwrites; /* if two writers use the same name at the same time, one file is lost */
     bool patient;    /* it has its own timeouts, so callers may wait much longer for it */
+    /* Who writes backups through this target. A directory goes by the cluster, and a bucket by the tag in a name. */
+    struct {
+        uint64_t cluster_id; /* 0 = not set */
+        char tag[16];        /* from backup_writer_tag; "" = not set */
+    } owner;
     /* For other threads: setting `stop` cancels the current operation, and `moved` grows while data is transferred. */
     atomic_bool stop;
     atomic_uint moved;

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "raft/wal/wal_excerpt.h"
+#include "snapshot/backup/backup_claim.h"
 #include "snapshot/backup/backup_plan.h"
 #include "snapshot/backup/backup_segment.h"
 #include "snapshot/stream/zstd.h"
@@ -14,7 +15,12 @@ static void try_note(struct bytes text)
 {
     struct backup_manifest note, again;
     struct buffer printed = {0};
+    struct backup_claim claim;
+    char *name = mem_printf("%.*s", (int)text.len, (const char *)text.data);
+    CHECK(!backup_claim_parse(name, &claim) || strcmp(claim.name, name) == 0);
+    free(name);
     if (backup_manifest_parse(text, &note)) {
+        CHECK(backup_claim_parse(backup_claim_of(&note).name, &claim) && claim.lineage == note.lineage.id);
         char beside[BACKUP_NAME_BYTES];
         CHECK(backup_manifest_name_of(note.name, beside));
         backup_manifest_revision_at(&note, backup_manifest_since_s(&note), NULL);

@@ -209,7 +209,8 @@ static void print_tables(struct listing *l)
         }
     }
     for (size_t i = 0; i < catalog->orphan_count; i++) {
-        buffer_printf(&l->out, "Unfinished, without a manifest: %s\n", printable(l->arena, catalog->orphans[i]));
+        buffer_printf(&l->out, "Without a manifest (unfinished, or another program's): %s\n",
+                      printable(l->arena, catalog->orphans[i]));
     }
     if (catalog->count == 0 && catalog->unreadable_count == 0) {
         buffer_printf(&l->out, "The destination has no backups.\n");

@@ -67,7 +67,8 @@ static int check_request(struct cli_call *call, const struct backup_catalog *cat
     }
     if (catalog->unreadable_count > 0) {
         return cli_fail(CLI_ERROR,
-                        "nothing was removed, because a manifest is unreadable and may belong to this lineage");
+                        "nothing was removed, because a manifest is unreadable and may belong to this lineage. "
+                        "Make it readable, or delete it and its snapshot");
     }
     if (cli_given(call, "keep")) {
         const char *error = *policy == '\0' ? "it is empty" : backup_policy_parse(&call->arena, policy, keep);
@@ -102,9 +103,9 @@ static int prune(struct cli_call *call, struct destination *destination, const s
         return status;
     }
     printf("%s", json ? "{\"files\":[" : "");
-    /* A time of 0 keeps unfinished backups, because their lineage is unknown. */
+    /* A time of 0 keeps unfinished backups, because a member may be finishing one. */
     int error = cli_given(call, "keep") ? backup_retain(&destination->store, catalog, lineage, &keep, 0, &p.removal)
-                                        : backup_remove_lineage(&destination->store, lineage, &p.removal);
+                                        : backup_remove_lineage(&destination->store, catalog, lineage, &p.removal);
     if (json) {
         printf("],\"backups\":%zu,\"segments\":%zu,\"dryRun\":%s}\n", p.removal.backups, p.removal.segments,
                p.removal.dry_run ? "true" : "false");

@@ -24,7 +24,7 @@ def check_all(target):
         run = kedgeutl("snapshot", "status", os.path.join(target, note["name"]), "-w", "json")
         expect("whole under its name", run.status == 0 and json.loads(run.out)["hash"] == note["hash"], run.errors)
     for f in os.listdir(target):
-        expect("names", f.startswith(".") or f.endswith(".json") or NAME.match(f), f)
+        expect("names", f.startswith(".") or f.endswith(".json") or NAME.match(f.split(".claim-")[0]), f)
         if NAME.match(f):
             run = kedgeutl("snapshot", "status", os.path.join(target, f))
             expect("whole, with a note or without", run.status == 0, run.errors)

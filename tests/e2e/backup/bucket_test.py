@@ -52,6 +52,18 @@ def test_uploads_that_nobody_ends_go_after_a_day(member, store):
     check(not store.uploads, "it is too old to be anybody's")
 
 
+@pytest.mark.slow("it starts two clusters")
+def test_the_uploads_of_another_cluster_stay(store):
+    first, second = (Member(f"--backup-dir={store.url('shared')}").start() for _ in range(2))
+    store.plan({"create": "lost answer"})
+    said(first, "backup", "now")
+    store.begun = {upload: "2026-01-01T00:00:00.000Z" for upload in store.begun}
+    said(second, "backup", "now")
+    check_equal("uploads after the other cluster's backup", len(store.uploads), 1)
+    said(first, "backup", "now")
+    check_equal("uploads after its own backup", len(store.uploads), 0)
+
+
 def test_old_ones_go_unless_they_are_kept(store):
     member = Member(f"--backup-dir={store.url('pruned', lock='1d', sse='aws:kms', kms_key='k')}", "--backup-keep=2").start()
     for _ in range(3):

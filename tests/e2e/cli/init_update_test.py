@@ -102,6 +102,17 @@ def test_the_operators_lines_stay_while_the_files_follow_the_members_and_the_dir
     check("admin/env keeps an edit" in init("--update"), "no warning")
 
 
+@pytest.mark.slow("it creates a second directory")
+def test_only_a_new_cluster_gets_a_wal_limit():
+    shutil.rmtree("prod")
+    create("--backup-dir=/mnt/backups")
+    keep = settings_of("m1")["backup-keep"]
+    check_equal("retention", keep, "last=7,hourly=24,daily=7,weekly=4,wal=7d")
+    FILE.write_text(re.sub(r"  backup-keep:.*\n", "", FILE.read_text()))  # as earlier releases wrote it
+    init("--update")
+    check("wal=" not in Path("prod/members/m1/kedge.yaml").read_text(), "an update added the limit")
+
+
 def test_backups_that_are_added_later_are_encrypted():
     append(FILE, "  backup-dir: /mnt/shared/backups\n")
     check("the only key that decrypts" in init("--update"), "the new key was not announced")

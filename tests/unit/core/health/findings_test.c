@@ -475,6 +475,10 @@ static const char *cause_backups(enum finding_kind kind)
     case FINDING_BACKUP_DAMAGED:
         m[A].backup.damage = m[B].backup.damage = "bad checksum";
         return "warning/ The backup first is damaged: bad checksum.";
+    case FINDING_BACKUP_RETENTION:
+        m[B].backups.retention_error = "could not remove x";
+        m[B].backups.last_failure = NOW;
+        return "warning/b Backup retention is failing on b: could not remove x.";
     case FINDING_ARCHIVE_FAILING:
         m[B].backups.archive_error = "no space";
         return "warning/b The WAL archive is failing on b: no space.";

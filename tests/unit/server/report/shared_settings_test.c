@@ -95,6 +95,8 @@ static void test_a_difference_is_reported_under_one_name(void **state)
         {BACKUPS "--backup-log=1s", "--backup-dir=/c|--backup-log=1s", "(backup-dir)"},
         {"--backup-dir=s3://bucket/a", "--backup-dir=s3://bucket/a?lock=1d", "backup-dir"},
         {BACKUPS, BACKUPS "--backup-keep=all", "backup-keep"},
+        {BACKUPS "--backup-keep=7", BACKUPS "--backup-keep=7,wal=7d", "backup-keep"},
+        {BACKUPS "--backup-keep=all,wal=1d", BACKUPS "--backup-keep=all,wal=7d", "backup-keep"},
         {BACKUPS "--backup-schedule=7m", BACKUPS "--backup-schedule=*/7 * * * *", "backup-schedule"},
         {MUTUAL, TLS, "client-cert-auth"},
         {MUTUAL, TLS "--trusted-ca-file=ca", "(client-cert-auth)"},

@@ -42,7 +42,10 @@ static void expect(const char *policy, const struct backup_age *given, size_t co
 static void test_a_count_keeps_the_last_ones(void **state)
 {
     (void)state;
-    const struct backup_age items[] = {{400, true, false}, {300, true, false}, {200, true, false}, {100, true, false}};
+    const struct backup_age items[] = {{.time_s = 400, .good = true},
+                                       {.time_s = 300, .good = true},
+                                       {.time_s = 200, .good = true},
+                                       {.time_s = 100, .good = true}};
     expect("2", items, 4, "1100");
     expect("last=3", items, 4, "1110");
     expect("9", items, 4, "1111");
@@ -54,13 +57,13 @@ static void test_classes_keep_the_last_of_each_period(void **state)
 {
     (void)state;
     const struct backup_age items[] = {
-        {MONDAY + 12 * HOUR + 1800, true, false},
-        {MONDAY + 12 * HOUR, true, false},
-        {MONDAY + 11 * HOUR, true, false},
-        {MONDAY, true, false},
-        {MONDAY - 1, true, false}, /* Sunday: another week */
-        {MONDAY - DAY, true, false},
-        {MONDAY - 8 * DAY, true, false},
+        {.time_s = MONDAY + 12 * HOUR + 1800, .good = true},
+        {.time_s = MONDAY + 12 * HOUR, .good = true},
+        {.time_s = MONDAY + 11 * HOUR, .good = true},
+        {.time_s = MONDAY, .good = true},
+        {.time_s = MONDAY - 1, .good = true}, /* Sunday: another week */
+        {.time_s = MONDAY - DAY, .good = true},
+        {.time_s = MONDAY - 8 * DAY, .good = true},
     };
     expect("hourly=2", items, 7, "1010000");
     expect("daily=2", items, 7, "1000100");
@@ -73,11 +76,14 @@ static void test_classes_keep_the_last_of_each_period(void **state)
 static void test_the_last_good_one_is_never_given_up(void **state)
 {
     (void)state;
-    const struct backup_age items[] = {
-        {500, false, false}, {400, false, false}, {300, true, false}, {200, false, false}, {100, true, false}};
+    const struct backup_age items[] = {{.time_s = 500, .good = false},
+                                       {.time_s = 400, .good = false},
+                                       {.time_s = 300, .good = true},
+                                       {.time_s = 200, .good = false},
+                                       {.time_s = 100, .good = true}};
     expect("1", items, 5, "11100");
     expect("hourly=0,last=1", items, 5, "11100");
-    const struct backup_age bad[] = {{500, false, false}, {400, false, false}};
+    const struct backup_age bad[] = {{.time_s = 500, .good = false}, {.time_s = 400, .good = false}};
     expect("1", bad, 2, "11");
 }
 
@@ -110,11 +116,51 @@ static void test_any_policy_keeps_the_newest_good_one_and_no_more_than_it_says(v
     }
 }
 
+static void test_the_wal_is_kept_from_the_last_good_backup_before_its_limit(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *policy, *kept;
+    } cases[] = {{"9", "111111"},          {"9,wal=1d", "110000"}, {"wal=25h,9", "111100"},
+                 {"all,wal=3d", "111100"}, {"2,wal=7d", "110000"}, {"9,wal=30d", "111111"}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct backup_policy keep = parse(cases[i].policy);
+        struct backup_age items[6];
+        char kept[7] = "";
+        for (int64_t k = 0; k < 6; k++) {
+            items[k] = (struct backup_age){.time_s = MONDAY - k * DAY, .good = k != 2};
+        }
+        backup_policy_choose(&keep, items, 6);
+        for (size_t k = 0; k < 6; k++) {
+            kept[k] = items[k].keep_wal ? '1' : '0';
+        }
+        assert_string_equal(kept, cases[i].kept);
+    }
+}
+
 static void test_what_makes_no_sense_is_refused(void **state)
 {
     (void)state;
-    static const char *const bad[] = {"0",          "-1", "seven", "hourly",           "hourly=",    "hourly=x",
-                                      "minutely=3", "3,", "=3",    "daily=0,weekly=0", "99999999999"};
+    static const char *const bad[] = {"0",
+                                      "-1",
+                                      "seven",
+                                      "hourly",
+                                      "hourly=",
+                                      "hourly=x",
+                                      "minutely=3",
+                                      "3,",
+                                      "=3",
+                                      "daily=0,weekly=0",
+                                      "99999999999",
+                                      "wal=7d",
+                                      "3,wal=",
+                                      "3,wal=d",
+                                      "3,wal=7",
+                                      "3,wal=0d",
+                                      "3,wal=-1h",
+                                      "3,wal=1ms",
+                                      "3,wal=99999999999999999d",
+                                      "all,wal=1d,3"};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct arena arena = {0};
         struct backup_policy keep;
@@ -132,6 +178,7 @@ int main(void)
         cmocka_unit_test(test_classes_keep_the_last_of_each_period),
         cmocka_unit_test(test_the_last_good_one_is_never_given_up),
         cmocka_unit_test(test_any_policy_keeps_the_newest_good_one_and_no_more_than_it_says),
+        cmocka_unit_test(test_the_wal_is_kept_from_the_last_good_backup_before_its_limit),
         cmocka_unit_test(test_what_makes_no_sense_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

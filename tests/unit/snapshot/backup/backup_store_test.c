@@ -557,7 +557,7 @@ static void test_retention_lists_the_target_once(void **state)
     bed_close(&bed);
 }
 
-static void test_what_was_left_without_a_note_goes_after_a_day(void **state)
+static void test_a_claimed_snapshot_without_a_manifest_goes_after_a_day(void **state)
 {
     (void)state;
     struct bed bed;
@@ -567,9 +567,11 @@ static void test_what_was_left_without_a_note_goes_after_a_day(void **state)
     char beside[BACKUP_NAME_BYTES];
     assert_true(backup_manifest_name_of(note.name, beside));
     assert_int_equal(bed.store.target->ops->remove(bed.store.target, beside), 0);
+    const struct backup_claim claim = backup_claim_of(&note);
+    assert_int_equal(bed.store.target->ops->put(bed.store.target, claim.name, bytes_str("")), 0);
     take(&bed, NOON + 3600, false);
     assert_int_equal(retain(&bed, NOON + 3600, &removed), 0);
-    assert_int_equal(files(&bed), 3);
+    assert_int_equal(files(&bed), 4);
     take(&bed, NOON + 90000, false);
     assert_int_equal(retain(&bed, NOON + 90000, &removed), 0);
     assert_int_equal(files(&bed), 4);
@@ -583,8 +585,8 @@ static void test_leftovers_of_the_dead_go_and_those_of_the_living_stay(void **st
     (void)state;
     struct bed bed;
     bed_open(&bed, "all");
-    char *dead = mem_printf("%s/.kedge-20261123T110000Z-r1.db.part", bed.directory);
-    char *alive = mem_printf("%s/.kedge-20261123T110001Z-r1.db.part", bed.directory);
+    char *dead = mem_printf("%s/.kedge-20261123T110000Z-r1.db.00000000000000c1.part", bed.directory);
+    char *alive = mem_printf("%s/.kedge-20261123T110001Z-r1.db.00000000000000c1.part", bed.directory);
     close(open(dead, O_CREAT | O_WRONLY, 0600));
     int fd = open(alive, O_CREAT | O_WRONLY, 0600);
     assert_int_equal(flock(fd, LOCK_EX), 0);
@@ -603,6 +605,7 @@ static void *sweep_on(void *arg)
     struct bed *bed = ((void **)arg)[0];
     atomic_bool *stop = ((void **)arg)[1];
     struct backup_target *target = backup_directory_new(bed->directory);
+    target->owner.cluster_id = 0xc1;
     while (!atomic_load(stop)) {
         assert_int_equal(target->ops->sweep(target), 0);
     }
@@ -610,7 +613,7 @@ static void *sweep_on(void *arg)
     return NULL;
 }
 
-/* Another cluster's members begin a backup in the same folder, and remove what the dead have left. */
+/* Another member begins a backup in the same directory, and removes abandoned files. */
 static void test_what_is_being_written_is_not_swept(void **state)
 {
     (void)state;
@@ -621,6 +624,7 @@ static void test_what_is_being_written_is_not_swept(void **state)
     void *arg[] = {&bed, &stop};
     assert_int_equal(pthread_create(&thread, NULL, sweep_on, arg), 0);
     struct backup_target *target = bed.store.target;
+    target->owner.cluster_id = 0xc1;
     for (int i = 0; i < 100; i++) {
         char name[BACKUP_NAME_BYTES], beside[BACKUP_NAME_BYTES];
         snprintf(name, sizeof name, "kedge-20261123T110000Z-r%d.db", i);
@@ -692,7 +696,7 @@ int main(void)
         cmocka_unit_test(test_a_new_backup_stays_though_others_have_later_times),
         cmocka_unit_test(test_log_stays_while_a_note_cannot_be_read),
         cmocka_unit_test(test_retention_lists_the_target_once),
-        cmocka_unit_test(test_what_was_left_without_a_note_goes_after_a_day),
+        cmocka_unit_test(test_a_claimed_snapshot_without_a_manifest_goes_after_a_day),
         cmocka_unit_test(test_leftovers_of_the_dead_go_and_those_of_the_living_stay),
         cmocka_unit_test(test_what_is_being_written_is_not_swept),
         cmocka_unit_test(test_a_missing_target_is_an_error_and_is_not_made),
