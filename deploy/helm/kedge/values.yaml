@@ -69,6 +69,7 @@ backup:
   destination: none
   # Five cron fields in UTC, an interval such as 6h, or @hourly, @daily or @weekly.
   schedule: "@hourly"
+  # Append a limit for the WAL archive, such as ",wal=7d", if backups are taken only daily.
   keep: last=7,hourly=24,daily=7,weekly=4
   # Archive the WAL at this interval, such as 30s, for point-in-time recovery.
   walInterval: ""

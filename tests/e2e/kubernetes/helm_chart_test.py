@@ -34,6 +34,7 @@ REFUSED = {
     "backup.destination=bucket": "needs backup.bucket.url",
     "backup.bucket.url=s3://b/p": "needs backup.destination=bucket",
     "backup.walInterval=30s": "need a backup.destination",
+    "backup.keep=7\\,wal=7": "keep",
     "backup.cronJob.keep=0": "keep",
     "backup.cronJob.schedule=6h": "schedule",
     f"backup.cronJob.enabled=true,backup.destination=volume,backup.encryptTo={{age1{'q' * 58}}}": "does not encrypt the CronJob's",
