@@ -85,6 +85,7 @@ static int list(const struct bucket_server *b, const struct object_request *r, s
 {
     const char *prefix = parameter(r, "prefix"), *after = parameter(r, "continuation-token");
     size_t listed = 0;
+    after = after != NULL ? after : parameter(r, "start-after");
     buffer_printf(body, "<ListBucketResult>");
     for (size_t i = 0; i < b->count && listed < b->page_size && parameter(r, "uploads") == NULL; i++) {
         const struct object *o = &b->objects[i];

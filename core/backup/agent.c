@@ -6,11 +6,15 @@
 #include "snapshot/backup/backup_retain.h"
 #include <stdlib.h>
 
+#define SURVEY_TICK_MS 1000
+#define SURVEY_HANG_MS 5000
+
 /* --- listing the destination -------------------------------------------------------------------------------------- */
 
 static int read_catalog(struct backup_job *job)
 {
-    return backup_catalog_read(job->store, &container_of(job, struct survey, job)->catalog);
+    const struct backup_shortcuts shortcuts = {.cached_manifests = true};
+    return backup_catalog_skim(job->store, &shortcuts, &container_of(job, struct survey, job)->catalog);
 }
 
 static void report_other_lineages(const struct backup_agent *agent)
@@ -144,9 +148,25 @@ static void survey_turn(struct backup_agent *agent)
     *survey = (struct survey){.job = {.run = read_catalog, .done = surveyed},
                               .out = true,
                               .lineage = *lineage,
-                              .slot_s = is_new ? 0 : agent->last_slot_s};
+                              .slot_s = is_new ? 0 : agent->last_slot_s,
+                              .moved_ms = agent_now_ms(agent)};
     agent->checked_slot_s = agent->last_slot_s;
     backup_agent_post(agent, is_new ? BACKUP_QUEUE_WRITE : BACKUP_QUEUE_READ, &survey->job);
+}
+
+/* The first listing of an old destination takes minutes. It hangs only if it makes no progress. */
+static uint64_t watch_survey(struct backup_agent *agent)
+{
+    struct survey *survey = &agent->survey;
+    if (!survey->out || survey->slot_s != 0) {
+        return UINT64_MAX;
+    }
+    const unsigned moved = atomic_load(&agent->stores[BACKUP_QUEUE_WRITE].target->moved);
+    if (moved != survey->moved) {
+        survey->moved = moved;
+        survey->moved_ms = agent_now_ms(agent);
+    }
+    return agent_now_ms(agent) + SURVEY_TICK_MS;
 }
 
 /* --- the turn ----------------------------------------------------------------------------------------------------- */
@@ -161,6 +181,7 @@ void backup_agent_turn(struct backup_agent *agent)
     at_ms = earlier(at_ms, orders_turn(agent));
     at_ms = earlier(at_ms, agent->run != NULL ? run_turn(agent->run) : UINT64_MAX);
     survey_turn(agent);
+    at_ms = earlier(at_ms, watch_survey(agent));
     agent->config.host->wake_at(agent->config.host, at_ms);
 }
 
@@ -180,10 +201,11 @@ void backup_agent_watch(struct backup_agent *agent)
 struct backup_agent *backup_agent_new(const struct backup_agent_config *config)
 {
     struct backup_agent *agent = mem_zalloc(sizeof *agent);
+    struct backup_cache *cache = backup_cache_new();
     agent->config = *config;
     for (size_t queue = 0; queue < BACKUP_QUEUES; queue++) {
         agent->stores[queue] =
-            (struct backup_store){.target = config->targets[queue], .recipients = config->recipients};
+            (struct backup_store){.target = config->targets[queue], .recipients = config->recipients, .cache = cache};
     }
     agent->lead.schedule = &agent->config.schedule;
     list_init(&agent->orders);
@@ -219,6 +241,7 @@ void backup_agent_free(struct backup_agent *agent)
         archiver_free(agent->archiver);
     }
     backup_catalog_free(&agent->survey.catalog);
+    backup_cache_free(agent->stores[0].cache);
     free(agent);
 }
 
@@ -248,7 +271,10 @@ int64_t backup_agent_last_slot_s(const struct backup_agent *agent)
 
 bool backup_agent_hangs(const struct backup_agent *agent)
 {
-    return (agent->survey.out && agent->survey.slot_s == 0) || (agent->run != NULL && run_hangs(agent->run));
+    const struct survey *survey = &agent->survey;
+    const bool survey_hangs =
+        survey->out && survey->slot_s == 0 && agent_now_ms(agent) >= survey->moved_ms + SURVEY_HANG_MS;
+    return survey_hangs || (agent->run != NULL && run_hangs(agent->run));
 }
 
 uint64_t backup_agent_archive_lag_ms(const struct backup_agent *agent)

@@ -14,6 +14,8 @@ struct survey {
     struct kv_lineage lineage; /* this member's lineage when the listing started */
     int64_t slot_s;            /* if not 0, look for the backup that another member took in this schedule slot */
     struct backup_catalog catalog;
+    unsigned moved;    /* the target's progress counter, as last seen */
+    uint64_t moved_ms; /* when that changed, or when the listing began */
 };
 
 struct backup_agent {

@@ -3,7 +3,7 @@
  * The leader starts a round when it is elected, after each interval, and when much has been written. A round passes a
  * read barrier, writes what the archive lacks, and announces the new end to the other members. A follower starts a round
  * when one of its entries has waited for an interval and a quarter, so the archive stays within two intervals if the
- * leader cannot write. Every few intervals a round first inspects the destination. A follower then also adds what it had
+ * leader cannot write. Every few intervals a round also inspects the destination. A follower then also adds what it had
  * at its previous inspection, in case each member has its own directory. A gap in the archive is counted, and closed with
  * a full backup. A member that stops archives what is left, because it cannot know whether another member will.
  *
@@ -50,6 +50,8 @@ struct archiver {
     struct moments moments;
 
     bool job_out;
+    bool inspects_next;      /* this round inspects the destination once it has written */
+    uint64_t written_index;  /* how far it wrote before the inspection; UINT64_MAX = it inspected first */
     bool has_all;            /* the moments reach the last entry that was applied when the job was posted */
     uint64_t successes;      /* the agent's count of backups when the job was posted */
     uint64_t had_index;      /* the last archivable entry at the previous inspection */
@@ -254,6 +256,14 @@ static bool is_restorable(const struct archiver *a)
 }
 
 static void written(struct backup_job *job);
+static void inspected(struct backup_job *job);
+
+static void start_inspection(struct archiver *a, bool has_written)
+{
+    a->look_index = archivable_index(a);
+    a->written_index = has_written ? a->archived_index : UINT64_MAX;
+    post(a, inspect_job, inspected);
+}
 
 static void write_segment(struct archiver *a)
 {
@@ -294,6 +304,10 @@ static void written(struct backup_job *job)
     } else if (a->work.last.index < goal_index(a) || !a->has_all) {
         write_segment(a);
     }
+    if (a->inspects_next && !a->job_out && !is_stopping(a)) {
+        a->inspects_next = false;
+        start_inspection(a, true);
+    }
 }
 
 /* A listing is not atomic, so two inspections must agree. The leader starts the first backup at once. A follower waits
@@ -323,7 +337,8 @@ static void act_on_inspection(struct archiver *a)
     }
     /* Without a backup there is nothing to take over, and a write would skip entries that the first backup may lack. */
     bool takes_over = need != BACKUP_NEED_FIRST && (behind || now_ms >= overdue_ms(a));
-    if (leads || takes_over || a->flush == FLUSH_RUNNING) {
+    bool has_written = a->written_index != UINT64_MAX && a->archived_index >= a->written_index;
+    if ((leads && !has_written) || takes_over || a->flush == FLUSH_RUNNING) {
         write_segment(a);
     }
 }
@@ -361,11 +376,14 @@ static void start_job(struct archiver *a)
     if (lineage != a->work.lineage) {
         follow_lineage(a, lineage);
     }
-    if (agent_now_ms(a->agent) < a->look_due_ms) {
+    const bool inspects = agent_now_ms(a->agent) >= a->look_due_ms;
+    /* A leader that knows where the archive ends writes first, so that no write waits for a routine inspection. */
+    if (!inspects || (a->led_term != 0 && a->look_due_ms != 0)) {
         write_segment(a);
-    } else {
-        a->look_index = archivable_index(a);
-        post(a, inspect_job, inspected);
+    }
+    a->inspects_next = inspects && a->job_out;
+    if (inspects && !a->job_out) {
+        start_inspection(a, false);
     }
 }
 

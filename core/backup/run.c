@@ -108,12 +108,13 @@ static void read_lineage(struct backup_run *run, const struct backup_catalog *ca
 static int survey_job(struct backup_job *job)
 {
     struct backup_catalog catalog;
-    int error = backup_catalog_read(job->store, &catalog);
+    const struct backup_shortcuts shortcuts = {.cached_manifests = true};
+    int error = backup_catalog_skim(job->store, &shortcuts, &catalog);
     if (error == 0 && catalog.unreadable_count > 0) {
         /* An outage that begins after the listing hides manifests, and every later backup would inherit a wrong
          * parent_end. The second listing fails in that case. A manifest that stays unreadable must not stop backups. */
         backup_catalog_free(&catalog);
-        error = backup_catalog_read(job->store, &catalog);
+        error = backup_catalog_skim(job->store, &shortcuts, &catalog);
     }
     if (error == 0) {
         read_lineage(of_job(job), &catalog);

@@ -153,7 +153,8 @@ static void reply_list(struct reading *reading)
 
 static int list_job(struct backup_job *job)
 {
-    return backup_catalog_read(job->store, &container_of(job, struct reading, list)->catalog);
+    const struct backup_shortcuts shortcuts = {.cached_manifests = true};
+    return backup_catalog_skim(job->store, &shortcuts, &container_of(job, struct reading, list)->catalog);
 }
 
 static void listed(struct backup_job *job)

@@ -85,7 +85,11 @@ static int list_job(struct backup_job *job)
 {
     struct backup_summary *summary = &container_of(job, struct backup_report_cache, job)->next;
     struct backup_catalog catalog;
-    int error = backup_catalog_read(job->store, &catalog);
+    const struct backup_shortcuts shortcuts = {
+        .cached_manifests = true,
+        .recent_names = true,
+        .follower = {.cluster_id = summary->cluster_id, .lineage = summary->lineage.id}};
+    int error = backup_catalog_skim(job->store, &shortcuts, &catalog);
     const struct backup_lineage *lineage = backup_agent_lineage_in(&catalog, &summary->lineage);
     if (error != 0) {
         summary->error = printable(&summary->arena, job->store->reason);
@@ -114,18 +118,30 @@ static void listed(struct backup_job *job)
     cache->listed = true;
 }
 
+/* The first listing of an old destination takes minutes. It hangs only if it makes no progress. */
+static void note_progress(struct backup_report_cache *cache)
+{
+    const unsigned moved = atomic_load(&cache->backup->settings.targets[BACKUP_QUEUE_READ]->moved);
+    if (moved != cache->moved || !cache->listing) {
+        cache->moved = moved;
+        cache->moved_ms = loop_now_ms(cache->backup->member->loop);
+    }
+}
+
 static void refresh(struct backup_report_cache *cache)
 {
     struct backup *backup = cache->backup;
     struct loop *loop = backup->member->loop;
     const struct backup_agent_stats *stats = backup_agent_stats(backup->agent);
     loop_timer_set(loop, &cache->timer, loop_now_ms(loop) + max_age_of(backup).idle_ms);
+    note_progress(cache);
     /* If queued after a long verification, the listing would make the destination appear to hang. */
     if (backup->threads[BACKUP_QUEUE_READ].waiting > 0) {
         return;
     }
     cache->next = (struct backup_summary){.backups = KEDGEPB__BACKUPS__INIT,
                                           .lineage = *core_lineage(backup->member->core),
+                                          .cluster_id = core_cluster_id(backup->member->core),
                                           .successes = stats->successes,
                                           .had_backup = stats->last.name[0] != '\0'};
     cache->listing = true;
@@ -183,7 +199,8 @@ static void report_destination(struct backup_report_cache *cache, Kedgepb__Backu
     if (!is_current || cache->current.error != NULL) {
         set_last_success(out, &stats->last);
     }
-    if (cache->listing && age_ms >= HANG_MS) {
+    note_progress(cache);
+    if (cache->listing && loop_now_ms(cache->backup->member->loop) - cache->moved_ms >= HANG_MS) {
         out->destination_error = printable(arena, "the backup destination does not respond");
     } else if (is_current && cache->current.error != NULL) {
         out->destination_error = printable(arena, cache->current.error);

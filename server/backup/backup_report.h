@@ -12,6 +12,7 @@ struct backup_summary {
     struct arena arena;
     Kedgepb__Backups backups; /* only stored, spans, last_success and last_verified */
     struct kv_lineage lineage;
+    uint64_t cluster_id;
     uint64_t successes; /* the agent's success count when the listing started */
     bool had_backup;    /* the agent then knew of a backup in this destination */
     const char *error;  /* NULL = none */
@@ -24,6 +25,8 @@ struct backup_report_cache {
     struct backup_summary current, next; /* the read thread owns `next` while `listing` is set */
     bool listing, listed;
     uint64_t listing_ms; /* when the last listing began */
+    unsigned moved;      /* the target's progress counter, as last seen */
+    uint64_t moved_ms;   /* when that changed, or when the listing began */
     int64_t started_s;
 };
 

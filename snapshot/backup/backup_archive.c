@@ -91,15 +91,26 @@ static void inspect(struct backup_archive *a, const struct backup_lineage *linea
     }
 }
 
-int backup_archive_find_end(struct backup_archive *a, uint64_t committed)
+static int read_and_inspect(struct backup_archive *a, uint64_t committed, bool recent_names)
 {
+    const struct backup_shortcuts shortcuts = {
+        .cached_manifests = true,
+        .recent_names = recent_names,
+        .newest_backups = true,
+        .follower = {.cluster_id = a->cluster_id, .lineage = a->lineage, .hurried = true}};
     struct backup_catalog catalog;
-    int error = backup_catalog_read(a->store, &catalog);
+    int error = backup_catalog_skim(a->store, &shortcuts, &catalog);
     if (error == 0) {
         inspect(a, backup_catalog_lineage(&catalog, a->lineage), committed);
     }
     backup_catalog_free(&catalog);
     return error;
+}
+
+int backup_archive_find_end(struct backup_archive *a, uint64_t committed)
+{
+    /* Remembered names can be stale, so only a full listing may confirm a need or end it. */
+    return read_and_inspect(a, committed, a->need == BACKUP_NEED_NONE);
 }
 
 /* --- writing a segment -------------------------------------------------------------------------------------------- */

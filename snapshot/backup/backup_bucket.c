@@ -6,6 +6,7 @@
 #include "base/canary.h"
 #include "base/check.h"
 #include "base/containers/list.h"
+#include "base/crc32c.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/text/rfc3339.h"
@@ -30,6 +31,7 @@ enum {
     OLD_S = 86400,    /* an upload this old has been abandoned */
     TIME_BYTES = 32,
     OWN_HEADERS = 4,
+    NAMES_PER_POLL = 25, /* about 8 kB of a listing */
 };
 
 struct bucket {
@@ -109,27 +111,28 @@ static const char *name_in(const struct bucket *b, const char *key)
     return strncmp(key, OURS, strlen(OURS)) == 0 && strchr(key, '/') == NULL ? key : NULL;
 }
 
-static char *own_prefix(const struct bucket *b)
+static char *key_of(const struct bucket *b, const char *name)
 {
     const char *path = object_store_url(b->store)->path;
-    return mem_printf("%s%s" OURS, path, *path == '\0' ? "" : "/");
+    return mem_printf("%s%s%s", path, *path == '\0' ? "" : "/", name);
 }
 
 struct lister {
     const struct bucket *bucket;
+    const struct backup_range *range;
     struct backup_listing *out;
 };
 
-static void add_object(void *owner, const char *key, uint64_t size)
+static void add_object(void *owner, const char *key, uint64_t size, const char *etag)
 {
     const struct lister *lister = owner;
     const char *name = name_in(lister->bucket, key);
-    if (name != NULL) {
-        backup_listing_add(lister->out, name, size);
+    if (name != NULL && backup_range_has(lister->range, name)) { /* a server may ignore start-after */
+        backup_listing_add(lister->out, name, size)->version = crc32c(0, etag, strlen(etag));
     }
 }
 
-static int request_page(struct bucket *b, const char *prefix, const struct object_cursor *cursor)
+static int request_page(struct bucket *b, const char *prefix, const char *after, const struct object_cursor *cursor)
 {
     struct object_pair query[3] = {{"prefix", prefix}};
     size_t count = 1;
@@ -138,21 +141,23 @@ static int request_page(struct bucket *b, const char *prefix, const struct objec
     }
     if (cursor->more) {
         query[count++] = (struct object_pair){cursor->is_marker ? "marker" : "continuation-token", cursor->next};
+    } else if (after != NULL) {
+        query[count++] = (struct object_pair){"start-after", after};
     }
     const struct object_request request = {
         .method = "GET", .query = query, .query_count = count, .result = "ListBucketResult", .most = LIST_MAX};
     return ask(b, &request);
 }
 
-static int list(struct backup_target *target, struct backup_listing *out)
+static int list_range(struct backup_target *target, const struct backup_range *range, struct backup_listing *out)
 {
     struct bucket *b = of(target);
-    struct lister lister = {.bucket = b, .out = out};
+    struct lister lister = {.bucket = b, .range = range, .out = out};
     struct object_cursor cursor = {0};
-    char *prefix = own_prefix(b);
+    char *prefix = key_of(b, range->prefix), *after = *range->after != '\0' ? key_of(b, range->after) : NULL;
     int error = 0;
     for (unsigned page = 0; error == 0 && (page == 0 || cursor.more); page++) {
-        error = request_page(b, prefix, &cursor);
+        error = request_page(b, prefix, after, &cursor);
         const char *wrong = error != 0 ? NULL
                             : page == PAGES
                                 ? "it has too many pages"
@@ -165,8 +170,14 @@ static int list(struct backup_target *target, struct backup_listing *out)
         }
     }
     free(prefix);
+    free(after);
     backup_listing_sort(out);
     return error;
+}
+
+static int list(struct backup_target *target, struct backup_listing *out)
+{
+    return list_range(target, &(struct backup_range){OURS, ""}, out);
 }
 
 static int get(struct backup_target *target, const char *name, size_t max, struct buffer *out)
@@ -470,7 +481,7 @@ static bool is_old(struct bytes upload)
 static int sweep(struct backup_target *target)
 {
     struct bucket *b = of(target);
-    char *prefix = own_prefix(b);
+    char *prefix = key_of(b, OURS);
     struct object_pair query[] = {{"uploads", ""}, {"prefix", prefix}};
     const struct object_request request = {.method = "GET", .query = query, .query_count = 2, .most = LIST_MAX};
     int error = object_store_send(b->store, &request);
@@ -507,6 +518,7 @@ static struct backup_target *bucket_new(const char *url, const char *credentials
 {
     static const struct backup_target_ops ops = {
         .list = list,
+        .list_range = list_range,
         .get = get,
         .put = put,
         .remove = remove_item,
@@ -522,6 +534,7 @@ static struct backup_target *bucket_new(const char *url, const char *credentials
     };
     struct bucket *b = mem_zalloc(sizeof *b);
     b->target.ops = &ops;
+    b->target.names_per_poll = NAMES_PER_POLL;
     b->target.overwrites = b->target.patient = true;
     const struct object_store_config config = {
         .url = url, .credentials = credentials, .stop = &b->target.stop, .moved = &b->target.moved, .awaited = awaited};

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define NEWEST_BACKUPS 16 /* more than the check for divergence compares (backup_proof.h) */
 #define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
 
 /* All files of a destination, before they are sorted into lineages. */
@@ -33,31 +34,77 @@ static void find_snapshot(struct backup_target *target, const struct backup_list
     }
 }
 
-static void read_manifest(struct backup_target *target, const struct backup_listing *listing, const char *name,
-                          struct backup_catalog *catalog, struct files *files)
+struct reader {
+    struct backup_store *store;
+    const struct backup_shortcuts *shortcuts;
+    struct backup_listing listing;
+};
+
+static bool parse_manifest(const struct buffer *text, const char *name, struct backup_manifest *out)
 {
     char expected[BACKUP_NAME_BYTES];
-    struct buffer text = {0};
-    struct backup_manifest *manifest = &files->backups[files->backup_count];
-    int error = target->ops->get(target, name, BACKUP_MANIFEST_MAX_BYTES, &text);
-    if (error == 0 && backup_manifest_parse(buffer_bytes(&text), manifest) &&
-        backup_manifest_name_of(manifest->name, expected) && strcmp(expected, name) == 0) {
-        find_snapshot(target, listing, manifest);
-        files->backup_count++;
-    } else if (error != ERR_ABSENT) { /* retention may have removed it since the listing */
-        catalog->unreadable[catalog->unreadable_count++] =
-            arena_printf(&catalog->arena, "%s: %s", name, error != 0 ? target->reason : "the manifest is corrupt");
-    }
-    buffer_free(&text);
+    return backup_manifest_parse(buffer_bytes(text), out) && backup_manifest_name_of(out->name, expected) &&
+           strcmp(expected, name) == 0;
 }
 
-static void read_files(struct backup_target *target, const struct backup_listing *listing,
-                       struct backup_catalog *catalog, struct files *files)
+/* Only a usable manifest is remembered, so that a repair is noticed at once. Returns NULL if it is not usable. */
+static const struct backup_manifest *read_manifest(const struct reader *reader, const struct backup_item *item,
+                                                   struct backup_catalog *catalog, struct files *files)
 {
+    struct backup_target *target = reader->store->target;
+    struct backup_cache *cache = reader->store->cache;
+    struct buffer text = {0};
+    struct backup_manifest *manifest = &files->backups[files->backup_count];
+    const bool is_cached = cache != NULL && reader->shortcuts->cached_manifests && backup_cache_get(cache, item, &text);
+    const int error = is_cached ? 0 : target->ops->get(target, item->name, BACKUP_MANIFEST_MAX_BYTES, &text);
+    const bool is_usable = error == 0 && parse_manifest(&text, item->name, manifest);
+    if (cache != NULL && !is_cached) {
+        backup_cache_put(cache, item, is_usable ? buffer_bytes(&text) : (struct bytes){0});
+    }
+    if (is_usable) {
+        find_snapshot(target, &reader->listing, manifest);
+        files->backup_count++;
+    } else if (error != ERR_ABSENT) { /* retention may have removed it since the listing */
+        catalog->unreadable[catalog->unreadable_count++] = arena_printf(
+            &catalog->arena, "%s: %s", item->name, error != 0 ? target->reason : "the manifest is corrupt");
+    }
+    buffer_free(&text);
+    return is_usable ? manifest : NULL;
+}
+
+static int by_revision_descending(const void *left, const void *right)
+{
+    const char *a = (*(const struct backup_item *const *)left)->name;
+    const char *b = (*(const struct backup_item *const *)right)->name;
+    const long long of_a = strtoll(strstr(a, "-r") + 2, NULL, 10), of_b = strtoll(strstr(b, "-r") + 2, NULL, 10);
+    return of_a != of_b ? COMPARE(of_b, of_a) : strcmp(b, a);
+}
+
+/* The newest backups are found by the revision in their names, because a clock may have been wrong. */
+static void read_manifests(const struct reader *reader, const struct backup_item **items, size_t count,
+                           struct backup_catalog *catalog, struct files *files)
+{
+    size_t good = 0;
+    if (reader->shortcuts->newest_backups) {
+        qsort(items, count, sizeof(void *), by_revision_descending);
+    }
+    for (size_t i = 0; i < count && !(reader->shortcuts->newest_backups && good == NEWEST_BACKUPS); i++) {
+        const struct backup_manifest *manifest = read_manifest(reader, items[i], catalog, files);
+        good += manifest != NULL && manifest->lineage.id == reader->shortcuts->follower.lineage &&
+                backup_manifest_is_good(manifest);
+    }
+}
+
+static void read_files(const struct reader *reader, struct backup_catalog *catalog, struct files *files)
+{
+    const struct backup_listing *listing = &reader->listing;
+    const struct backup_item **items = mem_alloc((listing->count + 1) * sizeof(void *));
     struct arena *arena = &catalog->arena;
     size_t manifests = 0;
     for (size_t i = 0; i < listing->count; i++) {
-        manifests += backup_name_is_manifest(listing->items[i].name);
+        if (backup_name_is_manifest(listing->items[i].name)) {
+            items[manifests++] = &listing->items[i];
+        }
     }
     files->backups = arena_alloc(arena, (manifests + 1) * sizeof *files->backups);
     files->segments = arena_alloc(arena, (listing->count + 1) * sizeof *files->segments);
@@ -67,9 +114,7 @@ static void read_files(struct backup_target *target, const struct backup_listing
         const char *name = listing->items[i].name;
         char manifest[BACKUP_NAME_BYTES];
         struct backup_claim claim;
-        if (backup_name_is_manifest(name)) {
-            read_manifest(target, listing, name, catalog, files);
-        } else if (backup_segment_parse(name, &files->segments[files->segment_count])) {
+        if (backup_segment_parse(name, &files->segments[files->segment_count])) {
             files->segment_count++;
         } else if (backup_claim_parse(name, &claim)) {
             catalog->claims = mem_realloc(catalog->claims, (catalog->claim_count + 1) * sizeof claim);
@@ -78,6 +123,8 @@ static void read_files(struct backup_target *target, const struct backup_listing
             catalog->orphans[catalog->orphan_count++] = arena_printf(arena, "%s", name);
         }
     }
+    read_manifests(reader, items, manifests, catalog, files);
+    free(items);
 }
 
 /* --- sorting into lineages ---------------------------------------------------------------------------------------- */
@@ -159,19 +206,38 @@ static void sort_into_lineages(struct backup_catalog *catalog, struct files *fil
     }
 }
 
-int backup_catalog_read(struct backup_store *store, struct backup_catalog *out)
+static int list_files(struct reader *reader)
 {
-    struct backup_listing listing = {0};
+    struct backup_target *target = reader->store->target;
+    struct backup_cache *cache = reader->store->cache;
+    if (cache == NULL) {
+        return target->ops->list(target, &reader->listing);
+    }
+    if (reader->shortcuts->recent_names) {
+        return backup_cache_list_recent(cache, target, &reader->shortcuts->follower, &reader->listing);
+    }
+    return backup_cache_list_all(cache, target, &reader->listing);
+}
+
+int backup_catalog_skim(struct backup_store *store, const struct backup_shortcuts *shortcuts,
+                        struct backup_catalog *out)
+{
+    struct reader reader = {.store = store, .shortcuts = shortcuts};
     struct files files = {0};
     *out = (struct backup_catalog){0};
-    int error = backup_store_result(store, store->target->ops->list(store->target, &listing));
+    int error = backup_store_result(store, list_files(&reader));
     if (error == 0) {
-        read_files(store->target, &listing, out, &files);
+        read_files(&reader, out, &files);
         backup_legacy_assign(files.backups, files.backup_count, files.segments, files.segment_count);
         sort_into_lineages(out, &files);
     }
-    backup_listing_free(&listing);
+    backup_listing_free(&reader.listing);
     return error;
+}
+
+int backup_catalog_read(struct backup_store *store, struct backup_catalog *out)
+{
+    return backup_catalog_skim(store, &(struct backup_shortcuts){0}, out);
 }
 
 void backup_catalog_free(struct backup_catalog *catalog)

@@ -4,6 +4,7 @@
 #ifndef SNAPSHOT_BACKUP_BACKUP_CATALOG_H
 #define SNAPSHOT_BACKUP_BACKUP_CATALOG_H
 
+#include "snapshot/backup/backup_cache.h"
 #include "snapshot/backup/backup_claim.h"
 #include "snapshot/backup/backup_reach.h"
 
@@ -33,8 +34,20 @@ struct backup_catalog {
     struct arena arena; /* private */
 };
 
-/* Returns 0, or the error from listing the destination. Free the catalog in both cases. */
+/* Lists every file and reads every manifest, so the result may justify a deletion. Returns 0, or the error from listing
+ * the destination. Free the catalog in both cases. */
 int backup_catalog_read(struct backup_store *store, struct backup_catalog *out);
+
+/* What a reader can do without. Without store->cache, everything is read from the target. */
+struct backup_shortcuts {
+    bool cached_manifests; /* a manifest with a known size and version is not read again */
+    bool recent_names;     /* older names may come from an earlier listing (backup_cache_list_recent) */
+    bool newest_backups;   /* the catalog may lack all but the newest backups of follower.lineage */
+    struct backup_follower follower;
+};
+/* As backup_catalog_read, for readers that delete nothing. */
+int backup_catalog_skim(struct backup_store *store, const struct backup_shortcuts *shortcuts,
+                        struct backup_catalog *out);
 void backup_catalog_free(struct backup_catalog *catalog);
 
 /* Each returns NULL if there is none. */

@@ -13,6 +13,7 @@
 #include "base/os/deferred_unlink.h"
 #include "base/os/write_all.h"
 #include "base/os/writeback.h"
+#include "snapshot/backup/backup_segment.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -26,6 +27,7 @@
 
 #define PART ".part"
 #define OLD_S 86400
+#define NAMES_PER_POLL 2000
 #define STRIDE ((uint64_t)8 << 20) /* data that was read is dropped from the page cache in strides of this size */
 
 struct directory {
@@ -89,10 +91,27 @@ static int open_failed(struct directory *d, const char *name)
     return absent ? ERR_ABSENT : ERR_IO;
 }
 
-/* A link is listed even if it is dangling, so that reading it reports the cause. */
-static int add_entry(struct directory *d, int directory_fd, const char *name, struct backup_listing *out)
+static void note_progress(struct directory *d)
 {
+    atomic_fetch_add(&d->target.moved, 1);
+}
+
+/* Most files are segments, and on a network file system each stat is a round trip. */
+static bool is_segment_file(const struct dirent *entry)
+{
+    struct backup_segment segment;
+    return (entry->d_type == DT_REG || entry->d_type == DT_UNKNOWN) && backup_segment_parse(entry->d_name, &segment);
+}
+
+/* A link is listed even if it is dangling, so that reading it reports the cause. */
+static int add_entry(struct directory *d, int directory_fd, const struct dirent *entry, struct backup_listing *out)
+{
+    const char *name = entry->d_name;
     struct stat st;
+    if (is_segment_file(entry)) {
+        backup_listing_add(out, name, 0);
+        return 0;
+    }
     if (fstatat(directory_fd, name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         /* It was just removed, or it is not kedge's file. */
         return errno == ENOENT || strncmp(name, "kedge-", 6) != 0 ? 0 : failed(d, "read", name);
@@ -100,12 +119,13 @@ static int add_entry(struct directory *d, int directory_fd, const char *name, st
     if (S_ISLNK(st.st_mode) && fstatat(directory_fd, name, &st, 0) != 0) {
         backup_listing_add(out, name, 0);
     } else if (S_ISREG(st.st_mode)) {
-        backup_listing_add(out, name, (uint64_t)st.st_size);
+        backup_listing_add(out, name, (uint64_t)st.st_size)->version =
+            (uint64_t)st.st_ctim.tv_sec * 1000000000 + (uint64_t)st.st_ctim.tv_nsec;
     }
     return 0;
 }
 
-static int list(struct backup_target *target, struct backup_listing *out)
+static int list_range(struct backup_target *target, const struct backup_range *range, struct backup_listing *out)
 {
     struct directory *d = of(target);
     DIR *stream = opendir(d->path);
@@ -120,11 +140,19 @@ static int list(struct backup_target *target, struct backup_listing *out)
             error = errno == 0 ? 0 : failed(d, "read", NULL);
             break;
         }
-        error = entry->d_name[0] == '.' ? 0 : add_entry(d, dirfd(stream), entry->d_name, out);
+        note_progress(d);
+        if (entry->d_name[0] != '.' && backup_range_has(range, entry->d_name)) {
+            error = add_entry(d, dirfd(stream), entry, out);
+        }
     }
     closedir(stream);
     backup_listing_sort(out);
     return error;
+}
+
+static int list(struct backup_target *target, struct backup_listing *out)
+{
+    return list_range(target, &(struct backup_range){"", ""}, out);
 }
 
 static int read_all(struct directory *d, int fd, const char *name, size_t max, struct buffer *out)
@@ -137,6 +165,7 @@ static int read_all(struct directory *d, int fd, const char *name, size_t max, s
         if (n <= 0) {
             return n == 0 ? 0 : failed(d, "read", name);
         }
+        note_progress(d);
         out->len += (size_t)n;
         all += (size_t)n;
         if (all > max) {
@@ -369,6 +398,7 @@ static int remove_item(struct backup_target *target, const char *name)
     char *path = inside(d, name);
     int error = deferred_unlink(path) != 0 && errno != ENOENT ? failed(d, "remove", name) : 0;
     free(path);
+    note_progress(d);
     return error;
 }
 
@@ -435,6 +465,7 @@ struct backup_target *backup_directory_new(const char *path)
 {
     static const struct backup_target_ops ops = {
         .list = list,
+        .list_range = list_range,
         .get = get,
         .put = put,
         .remove = remove_item,
@@ -450,6 +481,7 @@ struct backup_target *backup_directory_new(const char *path)
     };
     struct directory *d = mem_zalloc(sizeof *d);
     d->target.ops = &ops;
+    d->target.names_per_poll = NAMES_PER_POLL;
     d->path = mem_strdup(path);
     d->fd = -1;
     return &d->target;

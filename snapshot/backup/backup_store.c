@@ -45,14 +45,16 @@ static int choose_name(struct backup_writer *writer)
 {
     struct backup_target *target = writer->store->target;
     struct backup_listing listing = {0};
-    int error = target->ops->list(target, &listing);
-    if (error == 0) {
-        writer->manifest.names_member = target->overwrites;
+    char century[BACKUP_NAME_BYTES], second[BACKUP_NAME_BYTES];
+    writer->manifest.names_member = target->overwrites;
+    backup_manifest_set_name(&writer->manifest);
+    /* Only a backup from this second or a later one can have the name. */
+    snprintf(century, sizeof century, "%.*s", (int)strlen("kedge-20"), writer->manifest.name);
+    snprintf(second, sizeof second, "%.*s", (int)strlen("kedge-20261123T030000Z"), writer->manifest.name);
+    int error = target->ops->list_range(target, &(struct backup_range){century, second}, &listing);
+    while (error == 0 && is_taken(&listing, writer->manifest.name)) {
+        writer->manifest.time_s++;
         backup_manifest_set_name(&writer->manifest);
-        while (is_taken(&listing, writer->manifest.name)) {
-            writer->manifest.time_s++;
-            backup_manifest_set_name(&writer->manifest);
-        }
     }
     backup_listing_free(&listing);
     return error;

@@ -17,6 +17,7 @@ enum { BACKUP_REASON_BYTES = 768 };
 struct backup_store {
     struct backup_target *target;     /* where the files are stored */
     struct age_recipients recipients; /* new files are encrypted to these; none = they are not encrypted */
+    struct backup_cache *cache;       /* a member's (backup_cache.h); NULL = nothing is remembered */
     char reason[BACKUP_REASON_BYTES];
 };
 

@@ -3,13 +3,19 @@
 
 #include <stdlib.h>
 
-void backup_listing_add(struct backup_listing *listing, const char *name, uint64_t size)
+struct backup_item *backup_listing_add(struct backup_listing *listing, const char *name, uint64_t size)
 {
     if (listing->count == listing->capacity) {
         listing->capacity = listing->capacity == 0 ? 16 : listing->capacity * 2;
         listing->items = mem_realloc(listing->items, listing->capacity * sizeof *listing->items);
     }
-    listing->items[listing->count++] = (struct backup_item){.name = mem_strdup(name), .size = size};
+    listing->items[listing->count] = (struct backup_item){.name = mem_strdup(name), .size = size};
+    return &listing->items[listing->count++];
+}
+
+bool backup_range_has(const struct backup_range *range, const char *name)
+{
+    return strncmp(name, range->prefix, strlen(range->prefix)) == 0 && strcmp(name, range->after) > 0;
 }
 
 static int compare(const void *a, const void *b)

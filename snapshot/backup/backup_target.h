@@ -12,7 +12,8 @@
 
 struct backup_item {
     char *name;
-    uint64_t size;
+    uint64_t size;    /* a directory reports 0 for a WAL segment, whose name says all that a listing needs */
+    uint64_t version; /* changes when the file does; 0 = the target cannot tell */
 };
 
 /* A zeroed listing is empty and valid. */
@@ -20,16 +21,25 @@ struct backup_listing {
     struct backup_item *items; /* sorted by name */
     size_t count, capacity;
 };
-void backup_listing_add(struct backup_listing *listing, const char *name, uint64_t size);
+/* Returns the new item, which is valid until the listing changes again. */
+struct backup_item *backup_listing_add(struct backup_listing *listing, const char *name, uint64_t size);
 void backup_listing_sort(struct backup_listing *listing);
 const struct backup_item *backup_listing_find(const struct backup_listing *listing, const char *name);
 void backup_listing_free(struct backup_listing *listing);
+
+/* The names that start with `prefix` and sort after `after`. Either may be "". */
+struct backup_range {
+    const char *prefix, *after;
+};
+bool backup_range_has(const struct backup_range *range, const char *name);
 
 struct backup_target;
 
 struct backup_target_ops {
     /* Adds every file that has its final name to *out. */
     int (*list)(struct backup_target *target, struct backup_listing *out);
+    /* The same for a range, whose prefix starts with "kedge-". */
+    int (*list_range)(struct backup_target *target, const struct backup_range *range, struct backup_listing *out);
     /* Small files. get appends at most max bytes to *out (ERR_IO for a larger file). put is atomic and durable. */
     int (*get)(struct backup_target *target, const char *name, size_t max, struct buffer *out);
     int (*put)(struct backup_target *target, const char *name, struct bytes content);
@@ -63,7 +73,9 @@ struct backup_target {
         uint64_t cluster_id; /* 0 = not set */
         char tag[16];        /* from backup_writer_tag; "" = not set */
     } owner;
-    /* For other threads: setting `stop` cancels the current operation, and `moved` grows while data is transferred. */
+    /* How many names a routine poll may list on average (backup_cache.h). */
+    unsigned names_per_poll;
+    /* For other threads: setting `stop` cancels the current operation, and `moved` grows while the storage responds. */
     atomic_bool stop;
     atomic_uint moved;
 };

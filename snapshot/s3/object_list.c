@@ -49,7 +49,9 @@ const char *object_list_page(struct bytes xml, struct object_cursor *cursor, obj
         if (cursor->is_marker && strcmp(key, cursor->next) <= 0) {
             return "the server truncated it and supports neither continuation tokens nor markers";
         }
-        visit(owner, key, size);
+        char etag[128];
+        object_xml_text(item, "ETag", etag, sizeof etag);
+        visit(owner, key, size, etag);
     }
     return advance(xml, key, cursor);
 }

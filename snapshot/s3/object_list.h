@@ -13,7 +13,8 @@ struct object_cursor {
     char next[OBJECT_CURSOR_BYTES];
 };
 
-typedef void object_list_visit(void *owner, const char *key, uint64_t size);
+/* etag: "" if the server sent none. */
+typedef void object_list_visit(void *owner, const char *key, uint64_t size, const char *etag);
 
 /* Calls `visit` for each object and advances the cursor. Returns NULL, or why the listing cannot be completed. */
 const char *object_list_page(struct bytes xml, struct object_cursor *cursor, object_list_visit *visit, void *owner);

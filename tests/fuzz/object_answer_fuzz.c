@@ -9,10 +9,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void visit(void *owner, const char *key, uint64_t size)
+static void visit(void *owner, const char *key, uint64_t size, const char *etag)
 {
     (void)owner;
     (void)size;
+    (void)etag;
     CHECK(strlen(key) < OBJECT_NAME_BYTES);
 }
 

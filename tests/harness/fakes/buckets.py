@@ -350,7 +350,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_list(self, _, query, __):
         names = sorted(key for key in self.store.objects if key.startswith(query["prefix"]))
-        begin = int(query.get("continuation-token", "0"))
+        begin = int(query.get("continuation-token", sum(name <= query.get("start-after", "") for name in names)))
         page = names[begin:begin + PAGE]
         more = f"<NextContinuationToken>{begin + PAGE}</NextContinuationToken>" if begin + PAGE < len(names) else ""
         more += f"<IsTruncated>{'true' if more else 'false'}</IsTruncated>"

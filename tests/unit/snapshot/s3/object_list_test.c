@@ -9,9 +9,9 @@
 #define TRUNCATED "<IsTruncated>true</IsTruncated>"
 #define TOKEN(text) "<NextContinuationToken>" text "</NextContinuationToken>"
 
-static void add_size(void *owner, const char *key, uint64_t size)
+static void add_size(void *owner, const char *key, uint64_t size, const char *etag)
 {
-    (void)key;
+    (void)key, (void)etag;
     *(uint64_t *)owner += size;
 }
 
