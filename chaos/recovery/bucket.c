@@ -15,14 +15,25 @@ struct upload {
 
 /* --- objects ------------------------------------------------------------------------------------------------------ */
 
-struct object *bucket_find(struct world *w, const char *key)
+/* The position of the first object that does not sort before the key. */
+static size_t position_of(const struct bucket_server *b, const char *key)
 {
-    for (size_t i = 0; i < w->bucket.count; i++) {
-        if (strcmp(w->bucket.objects[i].key, key) == 0) {
-            return &w->bucket.objects[i];
+    size_t low = 0, high = b->count;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if (strcmp(b->objects[middle].key, key) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
         }
     }
-    return NULL;
+    return low;
+}
+
+struct object *bucket_find(struct world *w, const char *key)
+{
+    const size_t at = position_of(&w->bucket, key);
+    return at < w->bucket.count && strcmp(w->bucket.objects[at].key, key) == 0 ? &w->bucket.objects[at] : NULL;
 }
 
 void bucket_remove(struct world *w, struct object *object)
@@ -34,11 +45,11 @@ void bucket_remove(struct world *w, struct object *object)
 
 static struct object *insert(struct bucket_server *b, const char *key)
 {
-    size_t at = 0;
-    while (at < b->count && strcmp(b->objects[at].key, key) < 0) {
-        at++;
+    const size_t at = position_of(b, key);
+    if (b->count == b->capacity) {
+        b->capacity = 2 * b->capacity + 16;
+        b->objects = mem_realloc(b->objects, b->capacity * sizeof *b->objects);
     }
-    b->objects = mem_realloc(b->objects, (b->count + 1) * sizeof *b->objects);
     memmove(b->objects + at + 1, b->objects + at, (b->count++ - at) * sizeof *b->objects);
     b->objects[at] =
         (struct object){.writer = b->caller != NULL ? b->caller->incarnation : b->saver, .serial = ++b->serial};
@@ -46,7 +57,7 @@ static struct object *insert(struct bucket_server *b, const char *key)
     return &b->objects[at];
 }
 
-static void store(struct world *w, const char *key, struct bytes data)
+void bucket_put(struct world *w, const char *key, struct bytes data)
 {
     struct bucket_server *b = &w->bucket;
     struct object *object = bucket_find(w, key);
@@ -129,7 +140,7 @@ static int continue_upload(struct world *w, const char *key, const struct object
             return 200;
         }
         if (strcmp(r->method, "POST") == 0) {
-            store(w, key, buffer_bytes(&upload->data));
+            bucket_put(w, key, buffer_bytes(&upload->data));
         }
         drop_upload(upload);
         return 200;
@@ -141,7 +152,7 @@ static int serve_object(struct world *w, const char *key, const struct object_re
 {
     struct object *object = bucket_find(w, key);
     if (strcmp(r->method, "PUT") == 0) {
-        store(w, key, r->body);
+        bucket_put(w, key, r->body);
     } else if (object == NULL) {
         return refuse(body, 404, "NoSuchKey");
     } else if (strcmp(r->method, "DELETE") == 0) {
@@ -178,6 +189,7 @@ static int respond(struct object_server *server, const struct object_url *url, c
 {
     struct world *w = container_of(server, struct world, bucket.server);
     struct node *n = w->bucket.caller;
+    w->bucket.requests++;
     /* Only changes count: a crash between two reads is like one before the job. */
     if (n != NULL && n->requests_to_live > 0 && strcmp(r->method, "GET") != 0 && --n->requests_to_live == 0) {
         n->doomed = true;
@@ -214,7 +226,7 @@ struct backup_target *bucket_target(unsigned prefix)
 
 void bucket_open(struct world *w)
 {
-    w->bucket = (struct bucket_server){.server = {respond}, .page_size = world_one_in(w, 3) ? 7 : 1000};
+    w->bucket = (struct bucket_server){.server = {respond}, .page_size = world_one_in(w, 3) && !w->ages ? 7 : 1000};
     list_init(&w->bucket.uploads);
     object_store_simulate(&w->bucket.server);
 }

@@ -40,13 +40,9 @@ static const struct state *state_of(const struct object *o)
 static bool has_other_half(const struct world *w, const struct object *o)
 {
     size_t stem = strcspn(o->key, ".") + 1;
-    for (size_t i = 0; i < w->bucket.count; i++) {
-        const struct object *other = &w->bucket.objects[i];
-        if (other != o && strncmp(other->key, o->key, stem) == 0) {
-            return true;
-        }
-    }
-    return false;
+    const size_t at = (size_t)(o - w->bucket.objects); /* the keys are sorted, so it is a neighbor */
+    return (at > 0 && strncmp(o[-1].key, o->key, stem) == 0) ||
+           (at + 1 < w->bucket.count && strncmp(o[1].key, o->key, stem) == 0);
 }
 
 /* Its first manifest that is still there; may be NULL. */

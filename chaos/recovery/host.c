@@ -57,6 +57,7 @@ void host_start(struct node *n)
     for (size_t i = 0; i < BACKUP_QUEUES; i++) {
         config.targets[i] = n->targets[i] = bucket_target(node_prefix(n));
         n->queues[i].ran = false;
+        n->queues[i].busy_until_ms = 0;
         list_init(&n->queues[i].jobs);
     }
     n->backup_asked = n->verifying = n->backing_up = false;
@@ -85,8 +86,12 @@ static void step_queue(struct node *n, enum backup_queue number)
     if (queue->ran) {
         w->bucket.caller = n;
         w->bucket.queue = number;
+        w->bucket.requests = 0;
         backup_job_run(job);
         w->bucket.caller = NULL;
+        queue->busy_until_ms = w->now_ms + w->bucket.requests * w->bucket.latency_ms;
+        queue->due_ms += w->bucket.requests * w->bucket.latency_ms;
+        age_check_job(n, number, w->bucket.requests);
     } else {
         list_remove(&job->node);
         job->done(job);
@@ -107,6 +112,9 @@ void host_flush(struct node *n)
 void host_tick(struct node *n)
 {
     for (enum backup_queue i = 0; i < BACKUP_QUEUES && !n->doomed; i++) {
+        if (n->world->now_ms < n->queues[i].busy_until_ms) {
+            atomic_fetch_add(&n->targets[i]->moved, 1);
+        }
         if (!list_empty(&n->queues[i].jobs) && n->queues[i].due_ms <= n->world->now_ms) {
             step_queue(n, i);
         }

@@ -19,6 +19,9 @@ static void choose_settings(struct world *w)
     w->defers_commits = world_one_in(w, 2);
     w->breaks_files = world_one_in(w, 3);
     w->breaks_clocks = world_one_in(w, 3);
+    if (w->ages) {
+        age_choose_settings(w);
+    }
     world_note(w, "a backup every %d s, keep %u, WAL every %d ms; per member %d, short WAL %d",
                (int)b->schedule.every_s, b->keep.count[BACKUP_LAST], (int)b->archive_interval_ms, w->per_member,
                w->short_wal);
@@ -28,7 +31,7 @@ void recovery_run(uint64_t seed, bool verbose, struct sim_result *result)
 {
     struct world *w = mem_alloc(sizeof *w);
     *result = (struct sim_result){0};
-    *w = (struct world){.result = result, .verbose = verbose, .now_ms = 1000};
+    *w = (struct world){.result = result, .verbose = verbose, .now_ms = 1000, .ages = seed % 100 == 7};
     random_seed(&w->random, seed);
     choose_settings(w);
     bucket_open(w);
@@ -40,7 +43,7 @@ void recovery_run(uint64_t seed, bool verbose, struct sim_result *result)
     for (size_t i = 0; i < CLUSTERS; i++) {
         network_free(&w->clusters[i].network);
     }
-    result->simulated_ms = w->now_ms;
+    result->simulated_ms = w->now_ms - w->skipped_ms;
     bucket_close(w);
     history_free(&w->oracle);
     free(w);

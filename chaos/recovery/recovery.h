@@ -7,6 +7,7 @@
  *   history.c    the oracle: the states that each incarnation of the cluster really had
  *   check.c      what must hold
  *   point.c      what must hold for the recovery point and the times of writes
+ *   age.c        instead of the generations, for seeds that end in 07: an old and slow destination
  *
  * The same seed gives the same run. */
 #ifndef CHAOS_RECOVERY_RECOVERY_H

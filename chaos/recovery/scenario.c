@@ -346,9 +346,13 @@ void scenario_run(struct world *w)
 {
     struct cluster *production = &w->clusters[0];
     struct copy copy = {0};
-    production->size = world_one_in(w, 4) ? 1 : NODES;
+    production->size = world_one_in(w, 4) && !w->ages ? 1 : NODES;
     bootstrap(production);
     cluster_start(production);
+    if (w->ages) {
+        age_run(w);
+        return;
+    }
     for (uint64_t left = world_between(w, 3, 5); left > 0 && !w->result->failed; left--) {
         live(w, &copy);
         if (left == 1 || world_one_in(w, 2)) {

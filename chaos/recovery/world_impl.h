@@ -15,7 +15,8 @@ enum { TICK_MS = 20, NODES = 3, CLUSTERS = 2, KEY_BYTES = 256, APPLY_TIMES = 256
 struct job_queue {
     struct list jobs;
     uint64_t due_ms, slow_until_ms;
-    bool ran; /* the first job has run, and its result is on the way back */
+    uint64_t busy_until_ms; /* the first job waits for its requests until then */
+    bool ran;               /* the first job has run, and its result is on the way back */
 };
 
 /* A machine, and the backup agent of its member. */
@@ -65,10 +66,11 @@ struct object {
 struct bucket_server {
     struct object_server server;
     struct object *objects; /* by key */
-    size_t count;
+    size_t count, capacity;
     struct list uploads;
     uint64_t serial;
     size_t page_size;
+    uint64_t requests, latency_ms; /* of the current job; of each request */
 
     /* who is asking */
     struct node *caller; /* NULL = a tool */
@@ -83,7 +85,7 @@ struct world {
     struct random random;
     struct sim_result *result;
     bool verbose;
-    uint64_t now_ms;
+    uint64_t now_ms, skipped_ms;       /* the clock; how much of it passed without being simulated */
     struct cluster clusters[CLUSTERS]; /* production, and a drill */
     struct bucket_server bucket;
     struct oracle oracle;
@@ -94,6 +96,7 @@ struct world {
     /* settings, from the seed */
     struct backup_agent_config backups;
     bool per_member, short_wal, defers_commits, breaks_files, breaks_clocks;
+    bool ages; /* age.c runs instead of the generations */
 
     bool files_broken, clocks_broken; /* at some time */
 };
@@ -145,6 +148,7 @@ void bucket_close(struct world *w);
 struct backup_target *bucket_target(unsigned prefix);
 const char *bucket_url(struct arena *arena, const char *path);
 struct object *bucket_find(struct world *w, const char *key); /* may be NULL */
+void bucket_put(struct world *w, const char *key, struct bytes data);
 void bucket_remove(struct world *w, struct object *object);
 
 /* cluster.c */
@@ -209,6 +213,11 @@ void point_stop_cleanly(struct node *n);
 void point_check_time(struct world *w, const char *what, const struct incarnation *i, size_t state, int64_t time_s,
                       bool complete);
 void point_try_undelete(struct node *n);
+
+/* age.c */
+void age_choose_settings(struct world *w);
+void age_run(struct world *w); /* with a cluster that has just been bootstrapped */
+void age_check_job(struct node *n, enum backup_queue queue, uint64_t requests);
 
 /* scenario.c */
 void scenario_run(struct world *w);
