@@ -90,6 +90,23 @@ static void test_a_permission_error_is_reported(void **state)
     assert_non_null(strstr(t->reason, "kedge-a: permission denied"));
 }
 
+/* In such a directory every stat fails, so a listing that succeeds has made none. */
+static void test_a_listing_needs_no_stat_for_segments_and_outside_its_range(void **state)
+{
+    struct bed *bed = *state;
+    struct backup_target *t = bed->target;
+    const char *segment = "kedge-00000000000000c1-log-0000000000000005-000000000000000d-2-r9-20261224T190636Z.wal.zst";
+    assert_int_equal(t->ops->put(t, segment, bytes_str("a")), 0);
+    assert_int_equal(t->ops->put(t, "kedge-0", bytes_str("a")), 0);
+    assert_int_equal(fchmod(bed->fd, 0444), 0);
+    setfsuid(NOBODY);
+    const unsigned moved = atomic_load(&t->moved);
+    assert_int_equal(t->ops->list_range(t, &(struct backup_range){"kedge-", "kedge-0"}, &bed->listing), 0);
+    assert_int_equal(bed->listing.count, 1);
+    assert_non_null(backup_listing_find(&bed->listing, segment));
+    assert_true(atomic_load(&t->moved) > moved);
+}
+
 /* SMB lets only the locking descriptor read. Without its name, the file is readable in just that way here too. */
 static void test_the_locked_file_is_not_opened_again(void **state)
 {
@@ -165,6 +182,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
         TEST(test_only_a_missing_file_is_absent),
         TEST(test_a_permission_error_is_reported),
+        TEST(test_a_listing_needs_no_stat_for_segments_and_outside_its_range),
         TEST(test_the_locked_file_is_not_opened_again),
         TEST(test_a_long_name_works_and_is_never_overwritten),
         TEST(test_concurrent_puts_of_one_name_do_not_damage_it),
