@@ -329,6 +329,9 @@ class Site:
         outcome.clusters = len({frozenset(keys & {probe.key for probe in probes.values()}) for keys in reads.values()})
         outcome.old_data_served = any(write.on_old_data for write in others)
         outcome.empty_cluster_served = any(not write.on_old_data for write in others)
+        if not chosen and any("while another member has later writes" in host.output(5) for host in writes):
+            known = {FIRST_KEY} | {write.key for host in writes for write in host.writes}
+            outcome.waits_for_unknown_write = any(keys_in(f"{host.data}/member") - known for host in writes if host.running())
         for host in writes if not self.is_etcd else []:
             if host.program == released("0.2.0"):
                 continue  # that release joins any restore that expects it, which docs/reference/restore.md lists as a limit

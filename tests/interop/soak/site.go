@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -153,8 +152,6 @@ func (s *site) configure(collector string) error {
 	if err != nil {
 		return err
 	}
-	// The settings have their own retention, which an older release accepts too.
-	text = regexp.MustCompile(`(?m)^  backup-keep:.*\n`).ReplaceAll(text, nil)
 	if err := os.WriteFile(file, fmt.Appendf(text, settings, collector), 0o600); err != nil {
 		return err
 	}
