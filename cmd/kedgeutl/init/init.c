@@ -18,9 +18,7 @@ static const char *create(struct init *init, const struct cli_call *call)
     }
     if (*init_settings_text(&cluster->settings, "backup-dir") != '\0') {
         init_settings_put_text(init->arena, &cluster->settings, "backup-encrypt", init_generate_recipient(init));
-        /* This is not among the defaults, which an update would also apply to an existing cluster. */
-        init_settings_put_text(init->arena, &cluster->settings, "backup-keep",
-                               "last=7,hourly=24,daily=7,weekly=4,wal=7d");
+        init_settings_put_text(init->arena, &cluster->settings, "backup-keep", INIT_BACKUP_KEEP);
     }
     init_tree_add(&init->tree, ".", INIT_CLUSTER_FILE, INIT_SECRET, init_cluster_format(init->arena, cluster));
     init_directory_describe(init);

@@ -57,11 +57,23 @@ void init_cluster_add_client(struct arena *arena, struct init_cluster *cluster, 
 
 /* --- values ------------------------------------------------------------------------------------------------------- */
 
+/* Whether the item repeats a line that may be overridden. */
+static bool overrides_default(const struct yaml_value *map, const struct yaml_item *item)
+{
+    for (const struct yaml_item *earlier = map->items; earlier < item; earlier++) {
+        if (earlier->key != NULL && strcmp(earlier->key, item->key) == 0 &&
+            !init_settings_is_replaceable(earlier->key, earlier->value->written)) {
+            return false;
+        }
+    }
+    return strcmp(item->key, "backup-keep") == 0;
+}
+
 static void check_tree(struct reading *r, const struct yaml_value *value)
 {
     for (size_t i = 0; i < value->count; i++) {
         const struct yaml_item *item = &value->items[i];
-        if (item->earlier_line != 0) {
+        if (item->earlier_line != 0 && !overrides_default(value, item)) {
             fail(r, item->line, "%s is also in line %zu; keep one", item->key, item->earlier_line);
         } else if (item->value->has_nul) {
             fail(r, item->line, "the value contains a NUL character");

@@ -155,6 +155,11 @@ struct init_settings init_settings_changes(struct arena *arena, const struct ini
 
 /* --- reading and formatting --------------------------------------------------------------------------------------- */
 
+bool init_settings_is_replaceable(const char *path, const char *text)
+{
+    return strcmp(path, "backup-keep") == 0 && text != NULL && strcmp(text, INIT_BACKUP_KEEP) == 0;
+}
+
 static const char *read_section(struct arena *arena, const char *above, const struct yaml_value *map, bool strict,
                                 struct init_settings *out)
 {
@@ -164,7 +169,8 @@ static const char *read_section(struct arena *arena, const char *above, const st
         const char *path = arena_printf(arena, "%s%s", above, item->key);
         if (item->value->kind == YAML_MAP && file_keys_section(path) != NULL) {
             error = read_section(arena, arena_printf(arena, "%s.", path), item->value, strict, out);
-        } else if (strict && init_settings_find(out, path) != NULL) {
+        } else if (strict && init_settings_find(out, path) != NULL &&
+                   !init_settings_is_replaceable(path, init_settings_text(out, path))) {
             error = arena_printf(arena, "line %zu: %s is set twice; keep one", item->line, path);
         } else if (item->value->kind != YAML_NULL) {
             struct init_setting setting = setting_of(arena, path, item->value);

@@ -6,6 +6,9 @@
 #include "cmd/kedgeutl/init/init_text.h"
 #include "server/config/yaml.h"
 
+/* The retention of a new cluster. It is not among the defaults, which an update would also apply to an existing one. */
+#define INIT_BACKUP_KEEP "last=7,hourly=24,daily=7,weekly=4,wal=7d"
+
 struct init_setting {
     const char *path;    /* the key, after its sections and dots */
     const char *value;   /* YAML, in the one spelling that etcd and every release read: 8589934592 */
@@ -18,6 +21,9 @@ struct init_settings {
     struct init_setting *items;
     size_t count;
 };
+
+/* Whether a later line may set this again. Scripts append a backup-keep, because earlier releases wrote none. */
+bool init_settings_is_replaceable(const char *path, const char *text);
 
 /* The flag that a key stands for, also under a former name; or NULL. */
 const struct flag_info *init_settings_flag(const char *path);

@@ -108,6 +108,9 @@ def test_only_a_new_cluster_gets_a_wal_limit():
     create("--backup-dir=/mnt/backups")
     keep = settings_of("m1")["backup-keep"]
     check_equal("retention", keep, "last=7,hourly=24,daily=7,weekly=4,wal=7d")
+    FILE.write_text(FILE.read_text() + "  backup-keep: daily=3\n")  # as a script for an earlier release does
+    init("--update")
+    check_equal("the appended retention", settings_of("m1")["backup-keep"], "daily=3")
     FILE.write_text(re.sub(r"  backup-keep:.*\n", "", FILE.read_text()))  # as earlier releases wrote it
     init("--update")
     check("wal=" not in Path("prod/members/m1/kedge.yaml").read_text(), "an update added the limit")
