@@ -85,3 +85,10 @@ const char *rfc3339_parse(const char *text, int64_t *seconds, int64_t *nanosecon
     *seconds -= ahead_s;
     return valid ? text : NULL;
 }
+
+bool rfc3339_parse_seconds(const char *text, int64_t *seconds)
+{
+    int64_t ignored;
+    const char *rest = rfc3339_parse(text, seconds, &ignored);
+    return rest != NULL && *rest == '\0' && *seconds > 0;
+}

@@ -5,6 +5,7 @@
 #include "base/hash128.h"
 #include "base/text/gotext.h"
 #include "base/text/redact.h"
+#include "base/text/rfc3339.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/member_files.h"
 #include "cmd/kedgeutl/restore/restore_point.h"
@@ -191,7 +192,7 @@ static const char *split(struct cli_call *call, const char *what, struct backup_
     }
     if (gotext_int(&call->arena, at + 1, 10, 64, &number) == NULL) {
         aim->revision = number;
-    } else if (restore_point_time(at + 1, &number)) {
+    } else if (rfc3339_parse_seconds(at + 1, &number)) {
         aim->time_s = number;
     } else {
         return what;

@@ -3,6 +3,7 @@
 
 #include "base/text/gotext.h"
 #include "base/text/redact.h"
+#include "base/text/rfc3339.h"
 #include "base/text/shell.h"
 #include <inttypes.h>
 
@@ -32,7 +33,8 @@ static const char *point_of(struct arena *arena, const char *argument)
 {
     const char *at = strrchr(argument, '@');
     int64_t ignored;
-    if (at != NULL && (gotext_int(arena, at + 1, 10, 64, &ignored) == NULL || restore_point_time(at + 1, &ignored))) {
+    if (at != NULL &&
+        (gotext_int(arena, at + 1, 10, 64, &ignored) == NULL || rfc3339_parse_seconds(at + 1, &ignored))) {
         return at;
     }
     return "";

@@ -15,24 +15,18 @@
 
 /* --- arguments ---------------------------------------------------------------------------------------------------- */
 
-bool restore_point_time(const char *text, int64_t *time_s)
-{
-    int64_t ignored;
-    const char *rest = rfc3339_parse(text, time_s, &ignored);
-    return rest != NULL && *rest == '\0' && *time_s > 0;
-}
-
 int restore_point_parse_at(struct cli_call *call, int64_t *time_s)
 {
     const char *at = cli_string(call, "at");
     if (*at == '\0') {
         return cli_fail(CLI_BAD_ARGS, "--at is empty. Pass a time, or omit the flag");
     }
-    return restore_point_time(at, time_s) ? CLI_OK
-                                          : cli_fail(CLI_BAD_ARGS,
-                                                     "--at takes a time with its zone, such as 2026-11-23T03:14:05Z, "
-                                                     "not %s. Check that the date exists",
-                                                     gotext_quoted(&call->arena, at));
+    return rfc3339_parse_seconds(at, time_s)
+               ? CLI_OK
+               : cli_fail(CLI_BAD_ARGS,
+                          "--at takes a time with its zone, such as 2026-11-23T03:14:05Z, "
+                          "not %s. Check that the date exists",
+                          gotext_quoted(&call->arena, at));
 }
 
 int restore_point_parse_goal(struct cli_call *call, struct backup_restore_goal *aim)

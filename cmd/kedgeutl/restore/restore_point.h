@@ -61,8 +61,6 @@ void restore_point_end(struct restore_point *past);
 
 /* True for any directory, and for an s3:// URL that does not seem to name a snapshot. */
 bool restore_point_looks_like_destination(struct arena *arena, const char *where);
-/* Parses a time with its zone. Fractions of a second are cut off. */
-bool restore_point_time(const char *text, int64_t *time_s);
 /* Whether the backup is encrypted, and no key was given. */
 bool restore_point_lacks_key(const struct restore_point *past);
 /* Returns advice for a file that proved unusable, starting with "; ", or "" if there is none. */
