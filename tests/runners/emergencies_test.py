@@ -35,7 +35,6 @@ def test_the_old_cluster_is_no_excuse_after_a_write():
     (replace(SERVES, clusters=2), replace(SERVES, clusters=2)),
     (NEVER_SERVED, NEVER_SERVED),
     (replace(NEVER_SERVED, old_data_served=True), SERVES),
-    (replace(NEVER_SERVED, waits_for_unknown_write=True), SERVES),
 ])
 def test_an_end_that_keeps_the_promise_passes(kedge, etcd):
     assert violations(kedge, etcd) == []

@@ -13,16 +13,11 @@ class Outcome:
     set_aside: dict[str, set[str]] = field(default_factory=dict)  # what each member has acknowledged since the command, and lost
     old_data_served: bool = False  # since the command, by another side
     empty_cluster_served: bool = False
-    waits_for_unknown_write: bool = False  # the command's host refuses for a write that another member has logged, but not acknowledged
 
     def is_overtaken(self) -> bool:
         """A command gives way to a cluster that serves before it has acknowledged a write. A recovery has the only copy of the
         data, so it does not give way to an empty cluster."""
         return not self.acknowledged and (self.old_data_served or (self.empty_cluster_served and self.command != "recover"))
-
-    def is_held(self) -> bool:
-        """No member that runs can tell whether a member that is down has acknowledged that write."""
-        return not self.acknowledged and self.waits_for_unknown_write
 
     def summary(self) -> str:
         if self.readable is not None:
@@ -38,7 +33,7 @@ def violations(kedge: Outcome, etcd: Outcome) -> list[str]:
         found.append(f"clients cannot read {len(hidden)} writes that the chosen side acknowledged, such as {min(hidden)}")
     if kedge.exits:
         found.append(f"{', '.join(sorted(set(kedge.exits)))} exited after serving for the chosen side")
-    if kedge.readable is None and etcd.readable is not None and not kedge.is_overtaken() and not kedge.is_held():
+    if kedge.readable is None and etcd.readable is not None and not kedge.is_overtaken():
         found.append("the chosen side does not serve, and etcd's does")
     if kedge.clusters > max(etcd.clusters, 1):  # one is better than none
         found.append(f"{kedge.clusters} clusters serve, and {etcd.clusters} with etcd")

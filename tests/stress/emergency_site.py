@@ -128,7 +128,7 @@ class Site:
         self.cut_off: set[str] = set()
         self.threads: list[Writer] = []
         self.exits: list[str] = []
-        self.command, self.command_ended = "", 0.0
+        self.command, self.command_began, self.command_ended = "", 0.0, 0.0
         self.numbers, self.lock = itertools.count(), threading.Lock()
 
     def close(self) -> None:
@@ -261,6 +261,7 @@ class Site:
 
     def emergency(self, command: str, reachable: tuple[str, ...], *arguments: str) -> None:
         self.stop("m1", *reachable)
+        self.command_began = time.monotonic()
         if not self.is_etcd:
             self.hosts["m1"].tool(programs.KEDGEUTL, *arguments, self.hosts["m1"].config_flag())
         self.command, self.command_ended = command, time.monotonic()
@@ -328,10 +329,11 @@ class Site:
             outcome.acknowledged.add(FIRST_KEY)
         outcome.clusters = len({frozenset(keys & {probe.key for probe in probes.values()}) for keys in reads.values()})
         outcome.old_data_served = any(write.on_old_data for write in others)
-        outcome.empty_cluster_served = any(not write.on_old_data for write in others)
+        # The old cluster can also overtake a command that is still running. That counts only if the command's host says so.
         if not chosen and any("while another member has later writes" in host.output(5) for host in writes):
-            known = {FIRST_KEY} | {write.key for host in writes for write in host.writes}
-            outcome.waits_for_unknown_write = any(keys_in(f"{host.data}/member") - known for host in writes if host.running())
+            outcome.old_data_served |= any(write.sent > self.command_began and write.on_old_data and not write.chosen
+                                           for host in writes for write in host.writes)
+        outcome.empty_cluster_served = any(not write.on_old_data for write in others)
         for host in writes if not self.is_etcd else []:
             if host.program == released("0.2.0"):
                 continue  # that release joins any restore that expects it, which docs/reference/restore.md lists as a limit
