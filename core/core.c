@@ -220,8 +220,8 @@ void core_step(struct core *core, const struct raft_message *message)
         }
     } else if (message->type == RAFT_MSG_SNAPSHOT) {
         install_step(core, message);
-    } else if (!space_turns_away(core, message) && !forwarded_hold(core, message) &&
-               !forwarded_hold_stand(core, message)) {
+    } else if (!space_turns_away(core, message) && !repair_promote_is_early(core, message) &&
+               !forwarded_hold(core, message) && !forwarded_hold_stand(core, message)) {
         raft_step(core->raft, message);
         serving_step(core, message);
         watch_readers_step(core, message);

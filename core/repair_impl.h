@@ -125,6 +125,9 @@ void repair_lost_log_stop(struct core *core);
 /* repair_promote.c */
 void repair_promote_slice(struct core *core);
 uint64_t repair_promote_deadline(const struct core *core);
+/* True if a learner asks too soon to be the second voter after a restore, as those of 0.2.0 and 0.3.0 do. The caller
+ * drops the message, and the learner asks again. */
+bool repair_promote_is_early(const struct core *core, const struct raft_message *message);
 
 /* repair_evidence.c: what the responses of one attempt prove. */
 enum repair_relation {

@@ -185,11 +185,14 @@ void holders_note_restored(struct holders *holders, const struct holders_cluster
 void holders_note_etcd(struct holders *holders, const struct holders_cluster *cluster, uint64_t id, bool runs)
 {
     for (const struct kv_member *m = cluster->members; m < cluster->members + cluster->member_count; m++) {
-        struct holder *slot = m->id == id ? find(holders, address_of(m), id) : NULL;
+        if (m->id != id) {
+            continue;
+        }
+        struct holder *slot = find(holders, address_of(m), id);
         if (slot != NULL) {
             *slot = (struct holder){0};
         }
-        if (m->id == id && runs) {
+        if (runs) {
             slot = remember(holders, address_of(m), id, cluster->now_ms);
             slot->has_writes = slot->runs_etcd = true;
             keep_text(slot->name, m->name);

@@ -12,6 +12,8 @@ KNOWN = {
     "reimaged": "found 3, kill m2 m3, reimage unguarded m2 m3, recover, boot m2 m3, wait, boot m1",
     "removed": "found 3, kill m2 m3, recover, boot m1, serve, remove m2 m3, boot m2 m3, wait, kill m1, wait, boot m1",
     "brief-return": "found 3, kill m2 m3, recover, boot m1, serve, boot m2, wait, sleep 2, kill m2",
+    "brief-return-of-0.3.0": "install 0.3.0 m2 m3, found 3, kill m2 m3, recover, boot m1, serve, boot m2, wait, sleep 12, kill m2",
+    "brief-return-of-0.2.0": "install 0.2.0 m2 m3, found 3, kill m2 m3, recover, boot m1, serve, boot m2, wait, sleep 12, kill m2",
 }
 
 

@@ -186,7 +186,7 @@ static inline void add_learner(size_t leader, uint64_t id)
 {
     struct buffer json = {0}, change = {0};
     struct raft_position at;
-    char *const urls[] = {id == 5 ? "http://127.0.0.1:2398" : "http://127.0.0.1:2399"};
+    char *const urls[] = {id % 2 == 1 ? "http://127.0.0.1:2398" : "http://127.0.0.1:2399"};
     members_json_write(
         &json, &(struct kv_member){.id = id, .name = "", .peer_urls = urls, .peer_url_count = 1, .learner = true});
     raft_conf_change_encode(&change, &(struct raft_conf_change){1, RAFT_ADD_LEARNER, id, buffer_bytes(&json)});

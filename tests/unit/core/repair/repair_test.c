@@ -306,6 +306,43 @@ static void test_a_learner_promotes_itself_after_keeping_up_for_ten_election_tim
     assert_int_equal(reported[3].outcomes[CORE_REPAIR_PROMOTED], 1);
 }
 
+/* The learners know nothing of the restore, like those of 0.2.0, so only the restored member can hold them back. */
+static void start_restored_with_learners(size_t learners)
+{
+    start(1, (struct core_config){.takeover = {.command_ms = 1, .write_ms = 2}});
+    c.beds[0].max_learners = 2;
+    restart(0);
+    cluster_fixture_ready(&c);
+    for (size_t i = 1; i <= learners; i++) {
+        add_learner(0, i + 1);
+    }
+    for (size_t i = 1; i <= learners; i++) {
+        bootstrap(i, 1, (struct core_config){.promote_self = true});
+        c.beds[i].max_learners = 2;
+        restart(i);
+        c.active_ms[i] = c.now_ms;
+    }
+    c.count = 1 + learners;
+}
+
+static void test_a_restored_member_takes_a_second_voter_only_after_thirty_seconds(void **state)
+{
+    (void)state;
+    start_restored_with_learners(1);
+    cluster_fixture_advance(&c, 29000);
+    assert_int_equal(kv_voter_count(c.beds[0].kv), 1);
+    cluster_fixture_advance(&c, 20000);
+    assert_int_equal(kv_voter_count(c.beds[0].kv), 2);
+}
+
+static void test_a_restored_member_takes_a_second_voter_sooner_beside_a_third_member(void **state)
+{
+    (void)state;
+    start_restored_with_learners(2);
+    cluster_fixture_advance(&c, 15000);
+    assert_int_equal(kv_voter_count(c.beds[0].kv), 3);
+}
+
 /* Raft takes only one of two simultaneous changes of members. */
 static void test_two_learners_that_promote_themselves_at_once_both_succeed_soon(void **state)
 {
@@ -344,6 +381,8 @@ int main(void)
         cmocka_unit_test_teardown(test_a_silent_member_is_replaced_and_the_request_can_be_repeated, finish),
         cmocka_unit_test_teardown(test_a_replacement_outlives_its_caller, finish),
         cmocka_unit_test_teardown(test_a_replacement_resumes_after_a_crash_between_its_steps, finish),
+        cmocka_unit_test_teardown(test_a_restored_member_takes_a_second_voter_only_after_thirty_seconds, finish),
+        cmocka_unit_test_teardown(test_a_restored_member_takes_a_second_voter_sooner_beside_a_third_member, finish),
         cmocka_unit_test_teardown(test_two_learners_that_promote_themselves_at_once_both_succeed_soon, finish),
         cmocka_unit_test_teardown(test_an_operators_removal_is_final, finish),
         cmocka_unit_test_teardown(test_two_of_five_are_replaced_one_after_the_other, finish),
