@@ -34,7 +34,7 @@
 
 mtype = { recover, restore, majority };
 mtype = { all,
-    standing_side_serves,  /* only a later command or a lost disk stops a side that has acknowledged a write */
+    standing_side_serves,  /* only a later command stops a side that has acknowledged a write */
     recovery_beats_empty,  /* a second bootstrap never keeps a recovery from serving */
     old_data_stays_hidden, /* no client reads from an old member that has met a standing recovery */
     newer_writes_stay,     /* a write is set aside only on a command that came after it */
@@ -68,7 +68,7 @@ bool newest[3];    /* the host has an acknowledged write from after the last com
 bool condemned[3]; /* `member replace` ran when the host's side already had writes of its own */
 bool met[3];       /* it has met a standing recovery that replaced its history */
 bool beaten[5];    /* a cluster that served has met this history while it was pending */
-bool excused[5];   /* a later command or a lost disk may stop it */
+bool excused[5];   /* the operator has run `member replace` against it */
 byte ended_by[5] = EMPTY;
 
 /* --- Raft --------------------------------------------------------------------------------------------------------- */
@@ -127,6 +127,7 @@ byte ended_by[5] = EMPTY;
 #define KEEPS(h, x) (history[h] == x && !MARKED(h))
 #define KEEPERS(x) (KEEPS(0, x) | KEEPS(1, x) << 1 | KEEPS(2, x) << 2)
 #define IS_GONE(x) (history[0] != x && history[1] != x && history[2] != x)
+#define MAY_END(y, x) ((x == 1 && y == 2) || excused[x])
 
 /* A member of history x has stopped for good because of history y. */
 inline judge(x, y) {
@@ -134,7 +135,7 @@ inline judge(x, y) {
     :: x != EMPTY && ended_by[x] == EMPTY && (IS_GONE(x) || !IS_QUORUM(KEEPERS(x) | expected[x], x)) ->
         ended_by[x] = y;
         REQUIRE(one_side_is_left, ended_by[y] != x || replace_ran);
-        REQUIRE(standing_side_serves, !COMMANDED(x) || pending[x] || excused[x])
+        REQUIRE(standing_side_serves, !COMMANDED(x) || pending[x] || MAY_END(y, x))
     :: else
     fi
 }
@@ -165,7 +166,6 @@ inline command(h, what) {
     expected[commands] = EVERYONE - BIT(h);
     removed[commands] = (what == recover -> BIT(0) | BIT(BOOT) | BIT(history[h]) | removed[history[h]] : 0);
     replaced[commands] = (PENDING(h) -> replaced[history[h]] : history[h]);
-    excused[1] = commands == 2 && !IS_GONE(1);
     newest[0] = false; newest[1] = false; newest[2] = false;
     set_aside(h, commands); forget()
 }
@@ -181,7 +181,7 @@ inline write(a, b) {
 }
 
 inline stop(h, p) {
-    REQUIRE(standing_side_serves, !STANDS(h) || excused[history[h]]);
+    REQUIRE(standing_side_serves, !STANDS(h) || MAY_END(history[p], history[h]));
     REQUIRE(quorum_goes_on, !SERVES(h) || PENDING(h) ||
         (IS_RECOVERY(p) && (STANDS(p) || history[h] == BOOT || (LIMIT(1) && replaced[history[p]] != 0))));
     up[h] = false
@@ -202,7 +202,7 @@ end: do
 #ifdef DISKS
     :: d_step { !up[h] && history[h] != EMPTY && lost_disks < 2 ->
         printf("host %d loses its disk\n", h);
-        lost_disks++; excused[history[h]] = COMMANDED(history[h]); set_aside(h, EMPTY); forget() }
+        lost_disks++; set_aside(h, EMPTY); forget() }
 #endif
     /* A client reads. */
     :: d_step { (met[h] || beaten[history[h]]) && SERVES(h) ->
