@@ -6,6 +6,7 @@
 #include "core/core_impl.h"
 #include "kv/auth/auth.h"
 #include "kv/lease/lease.h"
+#include "kv/usage/volume.h"
 #include <inttypes.h>
 
 #define FILE_RETRY_MS 5000
@@ -146,7 +147,7 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
     out->fingerprint = lineage->fingerprint;
     out->origin = lineage->origin;
     out->start = lineage->start_s;
-    out->keys = kv_stats(core->kv).keys;
+    out->keys = kv_live_keys(core->kv);
     out->has_leader = core->leader != RAFT_NONE;
     out->standing->corrupt = core->restart != NULL && core->cannot_rebuild;
     out->standing->has_quorum = has_quorum(core);

@@ -154,7 +154,8 @@ def test_a_member_that_was_only_cut_off_serves_and_both_sides_keep_their_writes(
     cluster.put("c", at=m2)
     send(signal.SIGCONT, m1)
     finding = r"(?s)2 different histories.*Severity: critical"
-    wait_for("the finding", lambda: re.search(finding, cluster.ctl("status").out), pause=0.2)
+    status = wait_for("the finding", lambda: re.search(finding, cluster.ctl("status").out), pause=0.2).string
+    check_equal("the key count of the restore", re.findall(r"runs on m1,.*?(\d+) keys", " ".join(status.split()))[:1], ["2"])
     wait_for("m1 to meet the leader", Path(m1.data, "member/restore-warned").exists)
     check(all("restarting the member" not in host.output(2000) for host in cluster.members), "a member was disturbed")
     check_equal("the keys of the restore", cluster.keys(m1), ["a", "lone"])
