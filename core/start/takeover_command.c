@@ -59,12 +59,24 @@ static void choose_members(struct takeover_site *site, struct arena *arena)
     site->members = members;
 }
 
+static bool is_learner(const struct survey_reply *reply)
+{
+    for (size_t i = 0; i < reply->member_count; i++) {
+        if (reply->members[i].id == reply->status.member_id) {
+            return reply->members[i].learner;
+        }
+    }
+    return false;
+}
+
 /* A learner never campaigns, so it keeps naming a leader that is long gone. */
 static bool has_leader(const struct survey_reply *reply)
 {
     const Kedgepb__History *description = reply->party.description;
-    return description != NULL && description->standing != NULL ? description->standing->has_quorum
-                                                                : reply->status.leader != 0;
+    if (description != NULL && description->standing != NULL) {
+        return description->standing->has_quorum;
+    }
+    return reply->status.leader != 0 && !is_learner(reply);
 }
 
 void takeover_site_combine(struct takeover_site *site, struct arena *arena)
