@@ -13,6 +13,11 @@ class Outcome:
     set_aside: dict[str, set[str]] = field(default_factory=dict)  # what each member has acknowledged since the command, and lost
     old_data_served: bool = False  # since the command, by another side
     empty_cluster_served: bool = False
+    held: bool = False  # the command's host refuses to start, and an old member's log does have a write from after the command
+
+    def is_held(self) -> bool:
+        """That member cannot know whether its leader has acknowledged the write, so only the operator may give it up."""
+        return self.held and not self.acknowledged
 
     def is_overtaken(self) -> bool:
         """A command gives way to a cluster that serves before it has acknowledged a write. A recovery has the only copy of the
@@ -24,6 +29,8 @@ class Outcome:
             return f"the chosen side serves, serving clusters: {self.clusters}"
         if self.is_overtaken():
             return f"the chosen side was overtaken, serving clusters: {self.clusters}"
+        if self.is_held():
+            return f"the chosen side waits for a write of unknown outcome, serving clusters: {self.clusters}"
         return f"the chosen side does not serve, serving clusters: {self.clusters}"
 
 
@@ -33,7 +40,7 @@ def violations(kedge: Outcome, etcd: Outcome) -> list[str]:
         found.append(f"clients cannot read {len(hidden)} writes that the chosen side acknowledged, such as {min(hidden)}")
     if kedge.exits:
         found.append(f"{', '.join(sorted(set(kedge.exits)))} exited after serving for the chosen side")
-    if kedge.readable is None and etcd.readable is not None and not kedge.is_overtaken():
+    if kedge.readable is None and etcd.readable is not None and not kedge.is_overtaken() and not kedge.is_held():
         found.append("the chosen side does not serve, and etcd's does")
     if kedge.clusters > max(etcd.clusters, 1):  # one is better than none
         found.append(f"{kedge.clusters} clusters serve, and {etcd.clusters} with etcd")
