@@ -32,6 +32,7 @@ static void repair_slice(struct core *core)
     repair_peers_slice(core);
     repair_lost_log_slice(core);
     repair_promote_slice(core);
+    second_voter_slice(core);
     repair_hash_slice(core);
 }
 
@@ -102,6 +103,7 @@ uint64_t core_deadline(const struct core *core)
     at = earlier(at, auto_compact_deadline(core));
     at = earlier(at, corrupt_check_deadline(core));
     at = earlier(at, repair_promote_deadline(core));
+    at = earlier(at, second_voter_deadline(core));
     at = earlier(at, repair_hash_deadline(core));
     at = earlier(at, wal_repair_deadline(core));
     at = core_files_missing(core) ? at : earlier(at, restart_deadline(core));
@@ -220,7 +222,7 @@ void core_step(struct core *core, const struct raft_message *message)
         }
     } else if (message->type == RAFT_MSG_SNAPSHOT) {
         install_step(core, message);
-    } else if (!space_turns_away(core, message) && !repair_promote_is_early(core, message) &&
+    } else if (!space_turns_away(core, message) && !second_voter_holds_back(core, message) &&
                !forwarded_hold(core, message) && !forwarded_hold_stand(core, message)) {
         raft_step(core->raft, message);
         serving_step(core, message);

@@ -51,6 +51,15 @@ struct repair_promote {
     struct core_request request;
 };
 
+/* second_voter.c */
+#define SECOND_VOTER_MS 30000
+struct second_voter {
+    uint64_t held;          /* the learner that has proposed its promotion; 0 = none */
+    uint64_t held_since_ms; /* when it had connected */
+    bool busy;
+    struct core_request request;
+};
+
 enum repair_verdict { REPAIR_PENDING, REPAIR_AGREES, REPAIR_DIFFERS, REPAIR_UNDECIDED };
 
 /* The state of this member's own backend during one comparison attempt. */
@@ -99,6 +108,7 @@ struct core_repair {
     struct repair_lost_log log;
     struct repair_replace replace;
     struct repair_promote promote;
+    struct second_voter second_voter;
     struct repair_hash hash;
     struct repair_doubt doubt;
     char obstacle[96]; /* core_repair_obstacle's text */
@@ -125,9 +135,13 @@ void repair_lost_log_stop(struct core *core);
 /* repair_promote.c */
 void repair_promote_slice(struct core *core);
 uint64_t repair_promote_deadline(const struct core *core);
-/* True if a learner asks too soon to be the second voter after a restore, as those of 0.2.0 and 0.3.0 do. The caller
- * drops the message, and the learner asks again. */
-bool repair_promote_is_early(const struct core *core, const struct raft_message *message);
+
+/* second_voter.c */
+/* True if the caller must drop the message, because its sender would become the second voter too soon. An operator's
+ * `member promote` is never held back, because the leader proposes that change itself. */
+bool second_voter_holds_back(struct core *core, const struct raft_message *message);
+void second_voter_slice(struct core *core);
+uint64_t second_voter_deadline(const struct core *core);
 
 /* repair_evidence.c: what the responses of one attempt prove. */
 enum repair_relation {

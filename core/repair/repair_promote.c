@@ -5,11 +5,8 @@
  * timeout. A read that completes in time shows that the learner has applied all that was committed before it. */
 #include "core/core_impl.h"
 
-#include "raft/codec.h"
-
 #define TIMELY_READS 10
 #define TIMELY_READS_AFTER_RESTORE 2
-#define SECOND_VOTER_MS 30000
 
 static void read_done(struct core_request *request, int error, ProtobufCMessage *response)
 {
@@ -42,56 +39,29 @@ static bool is_waiting(const struct core *core)
     return core_promotes_self(core) && !promote->busy && !core->stopping && core->publish.done;
 }
 
-static bool has_third_member(const struct core *core, uint64_t learner)
+static bool has_third_member(const struct core *core)
 {
     size_t count;
     const struct kv_member *members = kv_members(core->kv, &count);
     for (const struct kv_member *m = members; m < members + count; m++) {
-        if (m->id != learner && m->learner && m->client_url_count > 0 && members_active_since(core, m->id) != 0) {
+        if (m->id != core->config.member_id && m->learner && m->client_url_count > 0 &&
+            members_active_since(core, m->id) != 0) {
             return true;
         }
     }
     return false;
 }
 
-/* After a restore, all writes are on one disk until there is a second voter. But a quorum of two needs both, and a host
- * that has just failed may fail again. */
-static bool waits_as_second_voter(const struct core *core, uint64_t learner)
-{
-    return core->config.takeover.command_ms != 0 && kv_voter_count(core->kv) == 1 && !has_third_member(core, learner);
-}
-
+/* The learner also waits by itself, because a restored member of 0.3.0 holds no promotion back. */
 static unsigned needed_reads(const struct core *core)
 {
     if (core->config.takeover.command_ms == 0) {
         return TIMELY_READS;
     }
-    if (waits_as_second_voter(core, core->config.member_id)) {
+    if (kv_voter_count(core->kv) == 1 && !has_third_member(core)) {
         return TIMELY_READS_AFTER_RESTORE + (unsigned)(SECOND_VOTER_MS / core->config.election_ms);
     }
     return TIMELY_READS_AFTER_RESTORE;
-}
-
-static bool promotes(const struct raft_entry *entry, uint64_t id)
-{
-    struct raft_conf_change change;
-    return entry->type == RAFT_ENTRY_CONF_CHANGE && raft_conf_change_decode(shared_bytes(entry->data), &change) == 0 &&
-           change.type == RAFT_ADD_NODE && change.node_id == id;
-}
-
-/* An operator's `member promote` is not affected, because the leader proposes that change itself. */
-bool repair_promote_is_early(const struct core *core, const struct raft_message *message)
-{
-    if (message->type != RAFT_MSG_PROPOSE) {
-        return false;
-    }
-    for (size_t i = 0; i < message->entry_count; i++) {
-        if (promotes(&message->entries[i], message->from) && waits_as_second_voter(core, message->from)) {
-            const uint64_t since_ms = members_active_since(core, message->from);
-            return since_ms == 0 || core->now_ms < since_ms + SECOND_VOTER_MS;
-        }
-    }
-    return false;
 }
 
 /* Raft drops a change of members while another one is pending. A learner that waited for its proposal to time out would

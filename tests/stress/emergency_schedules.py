@@ -14,6 +14,7 @@ KNOWN = {
     "brief-return": "found 3, kill m2 m3, recover, boot m1, serve, boot m2, wait, sleep 2, kill m2",
     "brief-return-of-0.3.0": "install 0.3.0 m2 m3, found 3, kill m2 m3, recover, boot m1, serve, boot m2, wait, sleep 12, kill m2",
     "brief-return-of-0.2.0": "install 0.2.0 m2 m3, found 3, kill m2 m3, recover, boot m1, serve, boot m2, wait, sleep 12, kill m2",
+    "brief-third-member": "install 0.3.0 m2, found 3, kill m2 m3, recover, boot m1, serve, boot m2, sleep 13, boot m3, sleep 5, kill m3",
 }
 
 

@@ -343,6 +343,21 @@ static void test_a_restored_member_takes_a_second_voter_sooner_beside_a_third_me
     assert_int_equal(kv_voter_count(c.beds[0].kv), 3);
 }
 
+/* With two voters, the failure of the second costs the quorum, although the third member is up. */
+static void test_a_restored_member_promotes_a_waiting_learner_right_after_the_second_voter(void **state)
+{
+    (void)state;
+    start_restored_with_learners(2);
+    cluster_fixture_isolate(&c, 2, true);
+    cluster_fixture_advance(&c, 3000);
+    cluster_fixture_isolate(&c, 2, false);
+    for (unsigned steps = 0; steps < 200 && kv_voter_count(c.beds[0].kv) == 1; steps++) {
+        cluster_fixture_advance(&c, 100);
+    }
+    cluster_fixture_advance(&c, 100);
+    assert_int_equal(kv_voter_count(c.beds[0].kv), 3);
+}
+
 /* Raft takes only one of two simultaneous changes of members. */
 static void test_two_learners_that_promote_themselves_at_once_both_succeed_soon(void **state)
 {
@@ -383,6 +398,8 @@ int main(void)
         cmocka_unit_test_teardown(test_a_replacement_resumes_after_a_crash_between_its_steps, finish),
         cmocka_unit_test_teardown(test_a_restored_member_takes_a_second_voter_only_after_thirty_seconds, finish),
         cmocka_unit_test_teardown(test_a_restored_member_takes_a_second_voter_sooner_beside_a_third_member, finish),
+        cmocka_unit_test_teardown(test_a_restored_member_promotes_a_waiting_learner_right_after_the_second_voter,
+                                  finish),
         cmocka_unit_test_teardown(test_two_learners_that_promote_themselves_at_once_both_succeed_soon, finish),
         cmocka_unit_test_teardown(test_an_operators_removal_is_final, finish),
         cmocka_unit_test_teardown(test_two_of_five_are_replaced_one_after_the_other, finish),
