@@ -13,10 +13,10 @@ class Outcome:
     set_aside: dict[str, set[str]] = field(default_factory=dict)  # what each member has acknowledged since the command, and lost
     old_data_served: bool = False  # since the command, by another side
     empty_cluster_served: bool = False
-    held: bool = False  # the command's host refuses to start, and an old member's log does have a write from after the command
+    held: bool = False  # the command's host refuses to start, and a member that was paused has a write of unknown outcome
 
     def is_held(self) -> bool:
-        """That member cannot know whether its leader has acknowledged the write, so only the operator may give it up."""
+        """That member has appended the write after the command. It cannot know when its leader sent it, or whether it was acknowledged."""
         return self.held and not self.acknowledged
 
     def is_overtaken(self) -> bool:

@@ -128,7 +128,8 @@ class Site:
         self.cut_off: set[str] = set()
         self.threads: list[Writer] = []
         self.exits: list[str] = []
-        self.command, self.command_began, self.command_ended, self.command_number = "", 0.0, 0.0, 0
+        self.paused_in_command: list[Host] = []
+        self.command, self.command_began, self.command_ended = "", 0.0, 0.0
         self.numbers, self.lock = itertools.count(), threading.Lock()
 
     def close(self) -> None:
@@ -261,7 +262,8 @@ class Site:
 
     def emergency(self, command: str, reachable: tuple[str, ...], *arguments: str) -> None:
         self.stop("m1", *reachable)
-        self.command_began, self.command_number = time.monotonic(), next(self.numbers)
+        self.command_began = time.monotonic()
+        self.paused_in_command = [host for host in self.hosts.values() if host.paused]
         if not self.is_etcd:
             self.hosts["m1"].tool(programs.KEDGEUTL, *arguments, self.hosts["m1"].config_flag())
         self.command, self.command_ended = command, time.monotonic()
@@ -333,8 +335,8 @@ class Site:
         if not chosen and any("while another member has later writes" in host.output(5) for host in writes):
             outcome.old_data_served |= any(write.sent > self.command_began and write.on_old_data and not write.chosen
                                            for host in writes for write in host.writes)
-            outcome.held = any(int(key.split("-")[1]) > self.command_number
-                               for host in writes if host.name != "m1" for key in keys_in(f"{host.data}/member"))
+            known = {write.key for host in writes for write in host.writes} | {FIRST_KEY}
+            outcome.held = any(keys_in(f"{host.data}/member") - known for host in self.paused_in_command)
         outcome.empty_cluster_served = any(not write.on_old_data for write in others)
         for host in writes if not self.is_etcd else []:
             if host.program == released("0.2.0"):
