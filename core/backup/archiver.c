@@ -362,6 +362,7 @@ static void follow_lineage(struct archiver *a, uint64_t lineage)
     backup_archive_free(&a->work);
     a->work = (struct backup_archive){.store = &agent->stores[BACKUP_QUEUE_ARCHIVE],
                                       .wal = agent->config.wal,
+                                      .fork_revision = core_lineage(core)->fork_revision,
                                       .member_id = core_member_id(core),
                                       .cluster_id = core_cluster_id(core),
                                       .lineage = lineage,

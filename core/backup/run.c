@@ -176,7 +176,7 @@ static int retain_job(struct backup_job *job)
     const struct backup_manifest *manifest = &run->writer.manifest;
     struct backup_catalog catalog;
     FAILPOINT(backupBeforeRetain);
-    int error = backup_catalog_read(job->store, &catalog);
+    int error = backup_catalog_skim(job->store, &(struct backup_shortcuts){.cached_manifests = true}, &catalog);
     const struct backup_lineage *own = backup_catalog_lineage(&catalog, manifest->lineage.id);
     run->tips = backup_tips_of(own);
     /* A copy of this cluster may have written since the survey. The next backup then starts a new lineage. */

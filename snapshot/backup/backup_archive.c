@@ -97,7 +97,8 @@ static int read_and_inspect(struct backup_archive *a, uint64_t committed, bool r
         .cached_manifests = true,
         .recent_names = recent_names,
         .newest_backups = true,
-        .follower = {.cluster_id = a->cluster_id, .lineage = a->lineage, .hurried = true}};
+        .follower = {
+            .cluster_id = a->cluster_id, .lineage = a->lineage, .fork_revision = a->fork_revision, .hurried = true}};
     struct backup_catalog catalog;
     int error = backup_catalog_skim(a->store, &shortcuts, &catalog);
     if (error == 0) {

@@ -19,6 +19,7 @@ enum backup_need {
 struct backup_archive {
     struct backup_store *store; /* the caller sets the fields from here to `lineage` */
     struct wal *wal;
+    int64_t fork_revision; /* of the lineage */
     uint64_t member_id, cluster_id, lineage;
 
     /* Where the archive ends: set by backup_archive_find_end, advanced by backup_archive_write. */

@@ -143,8 +143,20 @@ static bool has_unknown_manifest(const struct backup_listing *listing, const str
     return false;
 }
 
-int backup_cache_list_all(struct backup_cache *cache, struct backup_target *target, struct backup_listing *out)
+static bool may_be_large(struct backup_cache *cache)
 {
+    pthread_mutex_lock(&cache->lock);
+    const bool result = cache->generation == 0 || cache->listing.count > HURRIED_NAMES;
+    pthread_mutex_unlock(&cache->lock);
+    return result;
+}
+
+int backup_cache_list_all(struct backup_cache *cache, struct backup_target *target,
+                          const struct backup_follower *follower, struct backup_listing *out)
+{
+    if (follower->hurried && target->ops->list_names != NULL && may_be_large(cache)) {
+        return target->ops->list_names(target, out);
+    }
     const int error = target->ops->list(target, out);
     if (error != 0) {
         return error;
@@ -268,7 +280,7 @@ int backup_cache_list_recent(struct backup_cache *cache, struct backup_target *t
     }
     if (lists_all) {
         backup_listing_free(out);
-        return backup_cache_list_all(cache, target, out);
+        return backup_cache_list_all(cache, target, follower, out);
     }
     pthread_mutex_lock(&cache->lock);
     if (cache->generation == generation) { /* otherwise another thread has listed everything meanwhile */

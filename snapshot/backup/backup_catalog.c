@@ -52,7 +52,7 @@ static const struct backup_manifest *read_manifest(const struct reader *reader, 
                                                    struct backup_catalog *catalog, struct files *files)
 {
     struct backup_target *target = reader->store->target;
-    struct backup_cache *cache = reader->store->cache;
+    struct backup_cache *cache = reader->listing.names_only ? NULL : reader->store->cache;
     struct buffer text = {0};
     struct backup_manifest *manifest = &files->backups[files->backup_count];
     const bool is_cached = cache != NULL && reader->shortcuts->cached_manifests && backup_cache_get(cache, item, &text);
@@ -76,8 +76,17 @@ static int by_revision_descending(const void *left, const void *right)
 {
     const char *a = (*(const struct backup_item *const *)left)->name;
     const char *b = (*(const struct backup_item *const *)right)->name;
-    const long long of_a = strtoll(strstr(a, "-r") + 2, NULL, 10), of_b = strtoll(strstr(b, "-r") + 2, NULL, 10);
+    const int64_t of_a = backup_name_revision(a), of_b = backup_name_revision(b);
     return of_a != of_b ? COMPARE(of_b, of_a) : strcmp(b, a);
+}
+
+/* `good` backups of the lineage have been read, and `next` is the newest manifest that has not. */
+static bool has_read_enough(const struct backup_shortcuts *shortcuts, size_t good, const struct backup_item *next)
+{
+    if (!shortcuts->newest_backups || good == 0) {
+        return false;
+    }
+    return good == NEWEST_BACKUPS || backup_name_revision(next->name) < shortcuts->follower.fork_revision;
 }
 
 /* The newest backups are found by the revision in their names, because a clock may have been wrong. */
@@ -88,7 +97,7 @@ static void read_manifests(const struct reader *reader, const struct backup_item
     if (reader->shortcuts->newest_backups) {
         qsort(items, count, sizeof(void *), by_revision_descending);
     }
-    for (size_t i = 0; i < count && !(reader->shortcuts->newest_backups && good == NEWEST_BACKUPS); i++) {
+    for (size_t i = 0; i < count && !has_read_enough(reader->shortcuts, good, items[i]); i++) {
         const struct backup_manifest *manifest = read_manifest(reader, items[i], catalog, files);
         good += manifest != NULL && manifest->lineage.id == reader->shortcuts->follower.lineage &&
                 backup_manifest_is_good(manifest);
@@ -216,7 +225,7 @@ static int list_files(struct reader *reader)
     if (reader->shortcuts->recent_names) {
         return backup_cache_list_recent(cache, target, &reader->shortcuts->follower, &reader->listing);
     }
-    return backup_cache_list_all(cache, target, &reader->listing);
+    return backup_cache_list_all(cache, target, &reader->shortcuts->follower, &reader->listing);
 }
 
 int backup_catalog_skim(struct backup_store *store, const struct backup_shortcuts *shortcuts,

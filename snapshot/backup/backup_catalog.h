@@ -34,7 +34,7 @@ struct backup_catalog {
     struct arena arena; /* private */
 };
 
-/* Lists every file and reads every manifest, so the result may justify a deletion. Returns 0, or the error from listing
+/* Lists every file and reads every manifest. Returns 0, or the error from listing
  * the destination. Free the catalog in both cases. */
 int backup_catalog_read(struct backup_store *store, struct backup_catalog *out);
 
@@ -45,7 +45,7 @@ struct backup_shortcuts {
     bool newest_backups;   /* the catalog may lack all but the newest backups of follower.lineage */
     struct backup_follower follower;
 };
-/* As backup_catalog_read, for readers that delete nothing. */
+/* As backup_catalog_read. A reader that deletes files may use only cached_manifests. */
 int backup_catalog_skim(struct backup_store *store, const struct backup_shortcuts *shortcuts,
                         struct backup_catalog *out);
 void backup_catalog_free(struct backup_catalog *catalog);

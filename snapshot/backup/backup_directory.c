@@ -97,10 +97,11 @@ static void note_progress(struct directory *d)
 }
 
 /* Most files are segments, and on a network file system each stat is a round trip. */
-static bool is_segment_file(const struct dirent *entry)
+static bool needs_no_stat(const struct dirent *entry, const struct backup_listing *listing)
 {
     struct backup_segment segment;
-    return (entry->d_type == DT_REG || entry->d_type == DT_UNKNOWN) && backup_segment_parse(entry->d_name, &segment);
+    return (entry->d_type == DT_REG || entry->d_type == DT_UNKNOWN) &&
+           (listing->names_only || backup_segment_parse(entry->d_name, &segment));
 }
 
 /* A link is listed even if it is dangling, so that reading it reports the cause. */
@@ -108,7 +109,7 @@ static int add_entry(struct directory *d, int directory_fd, const struct dirent 
 {
     const char *name = entry->d_name;
     struct stat st;
-    if (is_segment_file(entry)) {
+    if (needs_no_stat(entry, out)) {
         backup_listing_add(out, name, 0);
         return 0;
     }
@@ -153,6 +154,12 @@ static int list_range(struct backup_target *target, const struct backup_range *r
 static int list(struct backup_target *target, struct backup_listing *out)
 {
     return list_range(target, &(struct backup_range){"", ""}, out);
+}
+
+static int list_names(struct backup_target *target, struct backup_listing *out)
+{
+    out->names_only = true;
+    return list(target, out);
 }
 
 static int read_all(struct directory *d, int fd, const char *name, size_t max, struct buffer *out)
@@ -466,6 +473,7 @@ struct backup_target *backup_directory_new(const char *path)
     static const struct backup_target_ops ops = {
         .list = list,
         .list_range = list_range,
+        .list_names = list_names,
         .get = get,
         .put = put,
         .remove = remove_item,

@@ -20,6 +20,7 @@ struct backup_item {
 struct backup_listing {
     struct backup_item *items; /* sorted by name */
     size_t count, capacity;
+    bool names_only; /* the items have no size and no version */
 };
 /* Returns the new item, which is valid until the listing changes again. */
 struct backup_item *backup_listing_add(struct backup_listing *listing, const char *name, uint64_t size);
@@ -40,6 +41,8 @@ struct backup_target_ops {
     int (*list)(struct backup_target *target, struct backup_listing *out);
     /* The same for a range, whose prefix starts with "kedge-". */
     int (*list_range)(struct backup_target *target, const struct backup_range *range, struct backup_listing *out);
+    /* As list, but sets out->names_only. NULL if sizes and versions cost nothing extra. */
+    int (*list_names)(struct backup_target *target, struct backup_listing *out);
     /* Small files. get appends at most max bytes to *out (ERR_IO for a larger file). put is atomic and durable. */
     int (*get)(struct backup_target *target, const char *name, size_t max, struct buffer *out);
     int (*put)(struct backup_target *target, const char *name, struct bytes content);

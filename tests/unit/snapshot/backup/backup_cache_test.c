@@ -242,6 +242,39 @@ static void test_the_archiver_needs_few_requests_after_a_year(void **state)
     assert_in_range(bed.names, 1, 10);
 }
 
+static void test_the_archiver_of_a_young_lineage_skips_its_parents_year(void **state)
+{
+    struct backup_manifest first = backup_of(8759);
+    struct backup_archive archive = {.store = &bed.store,
+                                     .wal = ((struct wal_fixture *)*state)->w,
+                                     .fork_revision = backup_of(8758).revision,
+                                     .cluster_id = CLUSTER,
+                                     .lineage = LINEAGE + 1};
+    add_hours(0, 8760);
+    first.lineage = (struct kv_lineage){
+        .id = LINEAGE + 1, .origin = KV_LINEAGE_RESTORE, .parent = LINEAGE, .fork_revision = archive.fork_revision};
+    print_into(manifest_of(8759), &first);
+    find_end(&archive);
+    assert_int_equal(archive.last.index, first.index);
+    assert_int_equal(archive.need, BACKUP_NEED_NONE);
+    assert_int_equal(bed.gets, 2);
+}
+
+static void test_retention_reads_only_changed_manifests_but_trusts_no_remembered_name(void **state)
+{
+    (void)state;
+    add_hours(0, 100);
+    poll_once();
+    lose(segment_of(5).name);
+    lose(backup_of(6).name);
+    lose(manifest_of(6)->name);
+    manifest_of(7)->content.data[10] ^= 1;
+    const struct backup_lineage *lineage = skim((struct backup_shortcuts){.cached_manifests = true});
+    assert_int_equal(lineage->segment_count, 99);
+    assert_int_equal(lineage->backup_count, 98);
+    assert_int_equal(bed.gets, 1);
+}
+
 static void test_the_cost_of_polls_does_not_grow_with_the_destination(void **state)
 {
     (void)state;
@@ -279,7 +312,7 @@ static void test_a_rewritten_manifest_is_read_again(void **state)
     assert_int_equal(poll_once()->backup_count, 100);
 }
 
-static void test_a_read_for_a_deletion_trusts_nothing_remembered(void **state)
+static void test_a_full_read_trusts_nothing_remembered(void **state)
 {
     (void)state;
     add_hours(0, 100);
@@ -336,9 +369,11 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_bed, close_bed)
     const struct CMUnitTest tests[] = {
         TEST(test_the_archiver_needs_few_requests_after_a_year),
+        TEST(test_the_archiver_of_a_young_lineage_skips_its_parents_year),
+        TEST(test_retention_reads_only_changed_manifests_but_trusts_no_remembered_name),
         TEST(test_the_cost_of_polls_does_not_grow_with_the_destination),
         TEST(test_a_rewritten_manifest_is_read_again),
-        TEST(test_a_read_for_a_deletion_trusts_nothing_remembered),
+        TEST(test_a_full_read_trusts_nothing_remembered),
         TEST(test_polls_notice_lost_files),
         TEST(test_what_retention_removed_after_a_backup_is_noticed),
         TEST(test_a_server_may_ignore_where_a_listing_starts),

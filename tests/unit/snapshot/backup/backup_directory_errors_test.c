@@ -105,6 +105,9 @@ static void test_a_listing_needs_no_stat_for_segments_and_outside_its_range(void
     assert_int_equal(bed->listing.count, 1);
     assert_non_null(backup_listing_find(&bed->listing, segment));
     assert_true(atomic_load(&t->moved) > moved);
+    backup_listing_free(&bed->listing);
+    assert_int_equal(t->ops->list_names(t, &bed->listing), 0);
+    assert_int_equal(bed->listing.count, 2);
 }
 
 /* SMB lets only the locking descriptor read. Without its name, the file is readable in just that way here too. */
