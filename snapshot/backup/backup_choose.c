@@ -104,22 +104,41 @@ static bool follows(const struct backup_lineage *child, const struct backup_line
     return took_place_of(child, parent) && !kept_running(child, parent);
 }
 
-/* Returns the last lineage if all of them form one chain, in which each follows its parent. Otherwise returns NULL. */
-static const struct backup_lineage *end_of_chain(const struct backup_catalog *catalog)
+static bool descends_from(const struct backup_catalog *catalog, const struct backup_lineage *lineage,
+                          const struct backup_lineage *ancestor)
 {
-    for (size_t i = 0; i < catalog->count; i++) {
-        const struct backup_lineage *child = &catalog->lineages[i], *parent = parent_of(catalog, child);
-        size_t length = 1;
-        while (parent != NULL && length <= catalog->count && follows(child, parent)) {
-            child = parent;
-            parent = parent_of(catalog, child);
-            length++;
-        }
-        if (parent == NULL && length == catalog->count) {
-            return &catalog->lineages[i];
+    for (size_t i = 0; i < catalog->count && lineage != NULL && lineage != ancestor; i++) {
+        lineage = parent_of(catalog, lineage);
+    }
+    return lineage == ancestor;
+}
+
+/* A lineage that is no ancestor comes from a restore that was given up, and must have ended before `last` started. */
+static bool comes_last(const struct backup_catalog *catalog, const struct backup_lineage *last)
+{
+    for (const struct backup_lineage *other = catalog->lineages; other < catalog->lineages + catalog->count; other++) {
+        if (!descends_from(catalog, last, other) &&
+            (descends_from(catalog, other, last) || other->end.time_s > last->about.start_s)) {
+            return false;
         }
     }
-    return NULL;
+    return true;
+}
+
+/* Returns the last lineage if they all have one root, and ran one after the other. Otherwise returns NULL. */
+static const struct backup_lineage *last_of_succession(const struct backup_catalog *catalog)
+{
+    const struct backup_lineage *last = NULL;
+    size_t roots = 0;
+    for (const struct backup_lineage *child = catalog->lineages; child < catalog->lineages + catalog->count; child++) {
+        const struct backup_lineage *parent = parent_of(catalog, child);
+        if (parent != NULL && !follows(child, parent)) {
+            return NULL;
+        }
+        roots += parent == NULL;
+        last = comes_last(catalog, child) ? child : last;
+    }
+    return roots == 1 ? last : NULL;
 }
 
 static const struct backup_lineage *root_of(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
@@ -417,7 +436,7 @@ uint64_t backup_recommend(struct arena *arena, const struct backup_catalog *cata
                           const char **advice)
 {
     const struct choosing c = {arena, catalog, &(struct backup_request){.aim = aim}, NULL};
-    const struct backup_lineage *best = end_of_chain(catalog);
+    const struct backup_lineage *best = last_of_succession(catalog);
     const char *reason;
     if (best == NULL || aim.index != 0) {
         return 0;

@@ -330,12 +330,22 @@ static void test_a_point_in_two_lineages_or_in_none_gets_no_recommendation(void 
     expect_advice(f, (struct backup_request){.aim.index = 30}, 0, "");
 }
 
-static void test_siblings_get_no_recommendation(void **state)
+static void test_the_later_of_two_restores_of_one_parent_is_recommended(void **state)
 {
     fork_production(*state, KV_LINEAGE_RESTORE, 12, HERE);
     restore_again(*state, PRODUCTION, 11);
-    expect_advice(*state, latest, 0, "");
-    expect_advice(*state, at_second(210), 0, "");
+    expect_advice(*state, latest, THIRD, "the last");
+    expect_advice(*state, at_second(210), THIRD, "covers");
+}
+
+static void test_siblings_that_ran_at_the_same_time_get_no_recommendation(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 12, HERE);
+    restore_again(f, PRODUCTION, 11);
+    f->writer.lineage.id = CHILD;
+    add_segment(f, 31, 35, 205);
+    expect_advice(f, latest, 0, "");
 }
 
 static void test_a_cluster_on_other_addresses_gets_no_recommendation(void **state)
@@ -398,7 +408,8 @@ int main(void)
         TEST(test_a_second_bump_goes_past_the_first),
         TEST(test_a_chain_of_restores_gets_a_recommendation),
         TEST(test_a_point_in_two_lineages_or_in_none_gets_no_recommendation),
-        TEST(test_siblings_get_no_recommendation),
+        TEST(test_the_later_of_two_restores_of_one_parent_is_recommended),
+        TEST(test_siblings_that_ran_at_the_same_time_get_no_recommendation),
         TEST(test_a_cluster_on_other_addresses_gets_no_recommendation),
         TEST(test_a_parent_that_keeps_running_prevents_a_recommendation),
         TEST(test_a_second_cluster_prevents_a_recommendation),
