@@ -69,7 +69,8 @@ backup:
   destination: none
   # Five cron fields in UTC, an interval such as 6h, or @hourly, @daily or @weekly.
   schedule: "@hourly"
-  # Append a limit for the WAL archive, such as ",wal=7d", if backups are taken only daily.
+  # With this default, a release that `helm install` creates also limits the WAL archive, as if the value ended in ",wal=7d".
+  # Append such a limit yourself for other values, for `helm template` and for a release of chart 0.3 or earlier.
   keep: last=7,hourly=24,daily=7,weekly=4
   # Archive the WAL at this interval, such as 30s, for point-in-time recovery.
   walInterval: ""

@@ -7,6 +7,7 @@ tests/e2e/kubernetes/helm_test.py covers failed restores, reinstalls and buckets
 import base64
 import contextlib
 import json
+import re
 
 import argo
 import node
@@ -233,6 +234,21 @@ def backup_and_restore(t):
     check("choose a new restore.id" in t.refusal(upgrade("restore.backup=other")), "a changed restore was ignored")
 
 
+def cron_job_with_tls_takes_a_backup_that_restores(t):
+    """The members back up to the same volume, and each side leaves the other's files alone."""
+    check("--backup-keep=last=7,hourly=24,daily=7,weekly=4,wal=7d" in t.members()["kedge-0"]["spec"]["containers"][0]["args"], "no WAL limit")
+    containers = t.containers()
+    t.ctl("put /before-snapshot x")
+    with t.writer.paused():
+        name = re.search(r"saved and verified: (\S+)", guide(t, "helm-cronjob"))[1]
+        check_equal("the running members", t.containers(), containers)
+        t.ctl("put /after-snapshot x")
+        guide(t, "helm-backup")
+        t.sh(blocks("guides/helm.md", "helm-restore").replace("restore.id=first", f"restore.id=snapshot,restore.from={name}"))
+    t.check_cluster()
+    check_equal("the restored keys", t.stored_keys() & {"/before-snapshot", "/after-snapshot"}, {"/before-snapshot"})
+
+
 def sync(t):
     values = (f"{IMAGE},tls.source=existing,tls.existing.adminSecret=root,"
               "tls.existing.memberSecret=member,tls.existing.memberCommonName=member")
@@ -304,6 +320,7 @@ GROUPS = {
     "guide": [install, ports_require_the_right_certificate, upgrade_restarts_one_member_at_a_time,
               upgrade_and_rollback_refuse_with_a_member_down, drain_and_restart_wait_with_a_member_down, drain_evicts_one_member,
               a_lagging_member_holds_up_restarts, lost_volume, scale_up_and_down, unsafe_values_are_refused, backup_and_restore],
+    "cronjob": [install, cron_job_with_tls_takes_a_backup_that_restores],
     "argo": [argo_sync_forms_a_cluster, second_argo_sync_changes_nothing, argo_cluster_bootstraps_only_once],
     "plain": [plain_manifests_form_a_cluster, drain_and_restart_wait_with_a_member_down, cron_job_takes_a_backup_that_restores],
     "kustomize": [kustomize_forms_a_cluster, Tenant.check_cluster],
@@ -315,7 +332,7 @@ def prepare(cluster):
     cluster.node.run("ctr -n k8s.io images tag registry.example.org/kedge:test "
                      "registry.example.com/kedge:latest docker.io/library/kedge:latest")
     cluster.add_volumes(30, "8Gi", "ReadWriteOnce")
-    cluster.add_volumes(2, "50Gi", "ReadWriteMany")
+    cluster.add_volumes(3, "50Gi", "ReadWriteMany")
 
 
 @pytest.fixture(scope="module")

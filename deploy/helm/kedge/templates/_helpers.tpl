@@ -87,6 +87,26 @@ labels:
 {{- dig "metadata" "annotations" "kedge/installed" "{}" $set -}}
 {{- end -}}
 
+{{/*
+"true" if the release was created with a limit for its WAL archive. An existing release must keep what it keeps today, and
+`helm template` cannot tell a new release from an existing one: its lookup returns nothing, not even an empty list.
+*/}}
+{{- define "kedge.limitsWAL" -}}
+{{- with include "kedge.installed" . | fromJson -}}
+{{- if .limitsWAL }}true{{ end -}}
+{{- else -}}
+{{- if and .Release.IsInstall .Values.bootstrap (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The value of --backup-keep. Releases up to 0.3 refuse the term wal=. */}}
+{{- define "kedge.backupKeep" -}}
+{{- $keep := include "kedge.text" .Values.backup.keep -}}
+{{- $isOld := regexMatch "^v?0\\.[0-3]\\." (include "kedge.text" .Values.image.tag) -}}
+{{- $keep -}}
+{{- if and (eq $keep "last=7,hourly=24,daily=7,weekly=4") (include "kedge.limitsWAL" .) (not $isOld) }},wal=7d{{ end -}}
+{{- end -}}
+
 {{/* The data of one of the ConfigMaps in templates/bootstrap.yaml, as JSON. The argument is (list ROOT NAME_SUFFIX). */}}
 {{- define "kedge.record" -}}
 {{- $ := first . -}}

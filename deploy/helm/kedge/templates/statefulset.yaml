@@ -15,7 +15,7 @@ metadata:
   {{- include "kedge.metadata" (list . "") | nindent 2 }}
   annotations:
     # The next upgrade compares its values with these.
-    kedge/installed: {{ dict "replicas" .Values.replicas "tls" .Values.tls.source "storage" .Values.storage "restores" $restores | toJson | quote }}
+    kedge/installed: {{ dict "replicas" .Values.replicas "tls" .Values.tls.source "storage" .Values.storage "restores" $restores "limitsWAL" (not (empty (include "kedge.limitsWAL" .))) | toJson | quote }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ ternary 0 .Values.replicas .Values.stopped }}
@@ -152,7 +152,7 @@ spec:
             {{- with include "kedge.backupDir" . }}
             - {{ printf "--backup-dir=%s" . | quote }}
             - {{ printf "--backup-schedule=%s" $backup.schedule | quote }}
-            - --backup-keep={{ include "kedge.text" $backup.keep }}
+            - --backup-keep={{ include "kedge.backupKeep" $ }}
             {{- end }}
             {{- with $backup.walInterval }}
             - --backup-log={{ . }}
