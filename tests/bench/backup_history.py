@@ -24,7 +24,7 @@ def _crc32c_of_byte(crc: int) -> int:
 CRC32C_TABLE = [_crc32c_of_byte(byte) for byte in range(256)]
 
 
-def _crc32c(text: str) -> int:
+def crc32c(text: str) -> int:
     crc = 0xFFFFFFFF
     for byte in text.encode():
         crc = crc >> 8 ^ CRC32C_TABLE[(crc ^ byte) & 0xFF]
@@ -41,7 +41,7 @@ def _write_backup(directory: Path, index: int, time_s: int) -> Path:
     fields = {"name": snapshot.name, "unixTime": time_s, "revision": index, "index": index, "stateTime": time_s + 1,
               "member": "m1", "clusterID": CLUSTER, "lineage": LINEAGE, "origin": "bootstrap", "lineageStart": START_S}
     text = "{\n" + "".join(f'  "{name}": {json.dumps(value)},\n' for name, value in fields.items())
-    snapshot.with_suffix(".json").write_text(f'{text}  "checksum": "{_crc32c(text):x}"\n}}\n')
+    snapshot.with_suffix(".json").write_text(f'{text}  "checksum": "{crc32c(text):x}"\n}}\n')
     snapshot.touch()
     return snapshot
 
