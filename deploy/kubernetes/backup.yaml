@@ -138,6 +138,7 @@ spec:
                   fi
 
                   # Delete old backups last, so that a failure above never costs a good backup.
+                  kept=.cronjob-$cluster.kept
                   ls | grep '^kedge-.*\.db$' | LC_ALL=C sort | while read -r old; do
                       if [ -e "${old%.db}.json" ]; then
                           continue # a backup of the members
@@ -149,10 +150,13 @@ spec:
                   done | head -n "-$BACKUP_KEEP" |
                       while read -r old; do
                           # A higher revision means that the cluster lost its data or was replaced: that backup may be the last
-                          # good one. The new backup sorts first only if a clock is wrong.
+                          # good one, also after the revision has caught up. The new backup sorts first only if a clock is wrong.
                           old_revision=${old##*-r}
-                          if [ "$old" = "$name" ] || [ "${old_revision%.db}" -gt "$revision" ]; then
-                              echo "kept: $old is not older than revision $revision; remove it manually when you no longer need it"
+                          if [ "${old_revision%.db}" -gt "$revision" ] && ! grep -qsxF -e "$old" "$kept"; then
+                              echo "$old" >>"$kept"
+                          fi
+                          if [ "$old" = "$name" ] || grep -qsxF -e "$old" "$kept"; then
+                              echo "kept: $old is not older than the cluster's data; remove it manually when you no longer need it"
                               continue
                           fi
                           rm -f "$old"

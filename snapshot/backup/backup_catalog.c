@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "snapshot/backup/backup_legacy.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -25,7 +26,15 @@ static void find_snapshot(struct backup_target *target, const struct backup_list
 {
     struct snapshot_source *source;
     const struct backup_item *item = backup_listing_find(listing, manifest->name);
+    if (item != NULL && listing->names_only) {
+        return;
+    }
     if (item != NULL) {
+        if (manifest->stored_size != 0 && manifest->stored_size != item->size && backup_manifest_is_good(manifest)) {
+            manifest->has_wrong_size = true;
+            snprintf(manifest->damage, sizeof manifest->damage,
+                     "its snapshot file has %" PRIu64 " bytes instead of %" PRIu64, item->size, manifest->stored_size);
+        }
         manifest->stored_size = item->size;
     } else if (target->ops->open(target, manifest->name, &source) == 0) {
         target->ops->close(target, source);

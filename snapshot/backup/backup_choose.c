@@ -141,6 +141,19 @@ static const struct backup_lineage *last_of_succession(const struct backup_catal
     return roots == 1 ? last : NULL;
 }
 
+bool backup_is_current(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
+{
+    const struct backup_lineage *parent = parent_of(catalog, lineage);
+    for (const struct backup_lineage *other = catalog->lineages; other < catalog->lineages + catalog->count; other++) {
+        const struct backup_lineage *its_parent = parent_of(catalog, other);
+        const bool is_later_sibling = its_parent == parent && other->about.start_s > lineage->end.time_s;
+        if (its_parent != NULL && (its_parent == lineage || is_later_sibling) && follows(other, its_parent)) {
+            return false;
+        }
+    }
+    return parent != NULL && follows(lineage, parent);
+}
+
 static const struct backup_lineage *root_of(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
 {
     for (size_t i = 0; i < catalog->count && parent_of(catalog, lineage) != NULL; i++) {
@@ -453,8 +466,7 @@ uint64_t backup_recommend(struct arena *arena, const struct backup_catalog *cata
     if (best == NULL) {
         return 0;
     }
-    *advice = arena_printf(arena,
-                           "Lineage %" PRIx64 " is recommended: each lineage took over from the one before it, and %s.",
+    *advice = arena_printf(arena, "Lineage %" PRIx64 " is recommended: the lineages ran one after the other, and %s.",
                            best->about.id, reason);
     return best->about.id;
 }

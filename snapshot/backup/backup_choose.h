@@ -36,6 +36,8 @@ uint64_t backup_recommend(struct arena *arena, const struct backup_catalog *cata
 /* The lineage that has replaced this one; NULL = it is a head. */
 const struct backup_lineage *backup_successor(const struct backup_catalog *catalog,
                                               const struct backup_lineage *lineage);
+/* Whether the lineage took over from its parent, even at an earlier revision, and none has taken over from it. */
+bool backup_is_current(const struct backup_catalog *catalog, const struct backup_lineage *lineage);
 
 /* The times that the WAL archive can restore, of a lineage and of its ancestors until their children started. Sets *out
  * to disjoint spans in ascending order, in the arena, and returns their number. */

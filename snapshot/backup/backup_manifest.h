@@ -48,6 +48,7 @@ struct backup_manifest {
     uint32_t proof;      /* of the history up to `index` (backup_proof.h); 0 = unknown */
     /* "" = good: written, read back and verified. Otherwise the corruption that a later verification found. */
     char damage[256];
+    bool has_wrong_size; /* not stored: a listing shows another size than the manifest has, and `damage` says so */
 };
 
 /* Times in file names: "20261123T030000Z". out: BACKUP_TIME_BYTES. Parsing fails unless the text starts with one. */

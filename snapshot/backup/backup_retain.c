@@ -80,12 +80,12 @@ static void remove_backup(struct pass *pass, const struct backup_manifest *backu
     }
 }
 
-/* Removes the oldest first, because their object locks expire first. */
+/* Removes the oldest first, because their object locks expire first. A file of the wrong size may be someone else's. */
 static void remove_backups(struct pass *pass, const struct backup_lineage *lineage, const struct backup_age *ages)
 {
     pass->failures = 0;
     for (size_t i = lineage->backup_count; i-- > 0 && goes_on(pass);) {
-        if (ages == NULL || !ages[i].keep) {
+        if (ages == NULL || (!ages[i].keep && !lineage->backups[i].has_wrong_size)) {
             remove_backup(pass, &lineage->backups[i]);
         }
     }

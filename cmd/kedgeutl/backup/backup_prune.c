@@ -2,6 +2,7 @@
 #include "base/text/gotext.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/destination.h"
+#include "snapshot/backup/backup_chain.h"
 #include "snapshot/backup/backup_retain.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,7 +12,8 @@ const struct cli_flag commands_backup_prune_flags[] = {
     {"keep", 0, CLI_STRING, "", NULL, false, "keep these backups of the lineage, as in --backup-keep (default: none)"},
     {"dry-run", 0, CLI_BOOL, "false", NULL, false, "only show what would be removed"},
     {"force", 0, CLI_BOOL, "false", NULL, false,
-     "remove the lineage even if it has the only or the latest backups of its cluster"},
+     "remove the lineage even if it has the only or the latest backups of its cluster; with --keep, do not verify the "
+     "newest backup first"},
     {0},
 };
 
@@ -50,11 +52,23 @@ static bool is_last_of_family(const struct backup_catalog *catalog, const struct
     return backup_lineage_newest_good(lineage) != NULL;
 }
 
-/* Whether this is the latest lineage after its parent. Without it, a restore would silently use the parent's data. */
-static bool is_current_successor(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
+/* Nothing may have read the newest backup since it was written, and it may be the only one that stays. */
+static int check_newest(struct backup_store *store, const struct backup_lineage *lineage)
 {
-    const struct backup_lineage *parent = backup_catalog_lineage(catalog, lineage->about.parent);
-    return parent != NULL && backup_successor(catalog, parent) == lineage && backup_successor(catalog, lineage) == NULL;
+    const struct backup_manifest *newest = backup_lineage_newest_good(lineage);
+    struct backup_verified found = {0};
+    if (newest == NULL) {
+        return CLI_OK;
+    }
+    (void)backup_chain_verify(store, lineage, newest, NULL, NULL, &found); /* a broken archive is no obstacle */
+    if (found.snapshot_good) {
+        return CLI_OK;
+    }
+    return cli_fail(
+        CLI_ERROR,
+        "nothing was removed, because the newest backup %s failed its verification: %s. Make it readable, or "
+        "delete it and its manifest. To prune anyway, pass --force",
+        newest->name, found.damage);
 }
 
 static int check_request(struct cli_call *call, const struct backup_catalog *catalog,
@@ -81,7 +95,8 @@ static int check_request(struct cli_call *call, const struct backup_catalog *cat
                         ". Pass --keep to keep some, or --force to remove all",
                         lineage->about.id, lineage->cluster_id);
     }
-    if (is_current_successor(catalog, lineage) && !cli_bool(call, "force")) {
+    /* Without this lineage, a restore would silently use the parent's data. */
+    if (backup_is_current(catalog, lineage) && !cli_bool(call, "force")) {
         return cli_fail(CLI_ERROR,
                         "lineage %" PRIx64 " has replaced lineage %" PRIx64
                         " and has the latest backups of its cluster. "
@@ -99,6 +114,9 @@ static int prune(struct cli_call *call, struct destination *destination, const s
     struct backup_policy keep;
     lineage = lineage == NULL && catalog->count == 1 && cli_given(call, "keep") ? catalog->lineages : lineage;
     int status = check_request(call, catalog, lineage, &keep);
+    if (status == CLI_OK && cli_given(call, "keep") && !cli_bool(call, "force")) {
+        status = check_newest(&destination->store, lineage);
+    }
     if (status != CLI_OK) {
         return status;
     }

@@ -49,6 +49,24 @@ def test_foreign_snapshots_stay_and_bad_files_are_reported(site):
     check_equal(result, list(target.iterdir()), [foreign])
 
 
+def test_a_damaged_backup_does_not_take_the_place_of_a_good_one(site):
+    target = Path(site.backups)
+    member = site.member("--backup-keep=2").start()
+    for _ in range(2):
+        back_up(member)
+    good, short = (target / backup["name"] for backup in backups(target))
+    short.write_bytes(b"")
+    back_up(member)
+    wait_for("the finding", lambda: "has 0 bytes instead of" in kedgectl("backup", "list", endpoints=member.endpoint).out)
+    member.stop()
+    newest = target / backups(target)[-1]["name"]
+    check_equal("the snapshots", set(target.glob("*.db*")), {good, short, newest})
+
+    newest.write_bytes(bytes(newest.stat().st_size))
+    result = kedgeutl("backup", "prune", str(target), "--keep=1")
+    check(result.status == 1 and newest.name in result.errors and good.exists(), result)
+
+
 @pytest.mark.slow("it takes several backups")
 def test_a_file_that_cannot_be_removed_is_a_finding(site):
     member = site.member("--backup-keep=1").start()

@@ -103,6 +103,17 @@ def test_it_rotates_its_own_files_and_no_others(volume):
     check("kept: kedge-20200101T000000Z-r1.db is not from this" in volume.run(ours).errors, "the other cluster's file is not reported")
 
 
+def test_a_snapshot_of_lost_data_stays_after_the_revision_has_caught_up(volume):
+    member = Member().start()
+    first = volume.save(member)
+    lost = re.sub(r"\d{8}T(.*)-r\d+", r"20200101T\1-r3", first)
+    (volume.path / first).rename(volume.path / lost)
+    for i in range(3):
+        ctl(member, "put", "k", str(i))
+        newest = volume.save(member, keep=1)
+    check_equal("the snapshots", {name for name in volume.names() if name.endswith(".db")}, {lost, newest})
+
+
 @slow
 @pytest.mark.parametrize("commit", ["12e8afd4", "d7636ac4"])
 def test_members_of_earlier_releases_leave_its_files(volume, commit):

@@ -336,6 +336,10 @@ static void test_the_later_of_two_restores_of_one_parent_is_recommended(void **s
     restore_again(*state, PRODUCTION, 11);
     expect_advice(*state, latest, THIRD, "the last");
     expect_advice(*state, at_second(210), THIRD, "covers");
+    const struct backup_catalog *catalog = &((struct fixture *)*state)->catalog;
+    assert_true(backup_is_current(catalog, backup_catalog_lineage(catalog, THIRD)));
+    assert_false(backup_is_current(catalog, backup_catalog_lineage(catalog, CHILD)));
+    assert_false(backup_is_current(catalog, backup_catalog_lineage(catalog, PRODUCTION)));
 }
 
 static void test_siblings_that_ran_at_the_same_time_get_no_recommendation(void **state)
