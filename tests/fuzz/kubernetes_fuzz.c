@@ -2,6 +2,7 @@
  * decoded again. The input is a stored value, which is also compared with a second one after "\n\n\n". The first part is
  * also parsed as an EncryptionConfiguration, whose keys decrypt the second. */
 #include "base/check.h"
+#include "base/crc32c.h"
 #include "base/pb/pb.h"
 #include "base/text/json_scan.h"
 #include "cmd/common/kubernetes/changes.h"
@@ -53,6 +54,16 @@ static const struct json_tree *check_value(struct arena *arena, const struct kub
     return object.tree;
 }
 
+/* A fuzzer would never find the checksum. The first byte of the input is the algorithm. */
+static struct bytes as_frame(struct arena *arena, struct bytes in)
+{
+    uint8_t *frame = arena_alloc(arena, in.len + 8);
+    memcpy(frame, (const uint8_t[]){0, 'k', '8', 's', in.data[0]}, 5);
+    memcpy(frame + 9, in.data + 1, in.len - 1);
+    put_be32(frame + 5, __builtin_bswap32(crc32c(crc32c(0, frame, 5), frame + 9, in.len - 1)));
+    return bytes_of(frame, in.len + 8);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena arena = {0};
@@ -66,6 +77,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         split != NULL ? check_value(&arena, &keys, bytes_of(split + 3, size - first_len - 3)) : NULL;
     if (first != NULL && second != NULL) {
         changes_visit(&arena, first, second, check_change, NULL);
+    }
+    if (size > 0) {
+        check_value(&arena, NULL, as_frame(&arena, bytes_of(data, size)));
     }
     arena_free(&arena);
     return 0;

@@ -5,6 +5,7 @@
 #include "base/pb/wire.h"
 #include "base/text/escape.h"
 #include "base/text/gojson.h"
+#include "cmd/common/kubernetes/frame.h"
 #include "cmd/common/kubernetes/types.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -329,6 +330,10 @@ static struct kubernetes_object decode_envelope(struct arena *arena, struct byte
 
 static struct kubernetes_object decode_plaintext(struct arena *arena, struct bytes value)
 {
+    const char *frame_error = kubernetes_is_frame(value) ? kubernetes_frame_open(arena, value, &value) : NULL;
+    if (frame_error != NULL) {
+        return failure(frame_error);
+    }
     if (bytes_has_prefix(value, PROTOBUF_MAGIC)) {
         return decode_envelope(arena, bytes_skip(value, PROTOBUF_MAGIC.len));
     }

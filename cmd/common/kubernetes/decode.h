@@ -1,7 +1,8 @@
 /* Decodes a value that kube-apiserver has stored into the JSON that it would serve, apart from defaults and conversion.
  *
  * Built-in kinds are stored as "k8s\0" and a protobuf envelope (runtime.Unknown). Custom resources, their definitions
- * and APIServices are stored as JSON. The value may be untrusted: time and memory are linear in its size. */
+ * and APIServices are stored as JSON. Either may be compressed (frame.h). The value may be untrusted: time and memory
+ * are linear in its uncompressed size. */
 #ifndef CMD_COMMON_KUBERNETES_DECODE_H
 #define CMD_COMMON_KUBERNETES_DECODE_H
 

@@ -2,6 +2,7 @@
 
 import gzip
 import json
+import zlib
 
 import pytest
 
@@ -86,6 +87,39 @@ def test_get_reports_what_it_cannot_decode(m):
     store(m, "newer/a", envelope("v1", "Pod", metadata("a"), (2, message((999, 1)))))
     result = get(m, "newer/")
     check(result.status == 0 and "number 999 in spec" in result.errors and json.loads(result.out)["kind"] == "Pod", result)
+
+
+def frame(algorithm, body):
+    head = b"\0k8s" + bytes([algorithm])
+    crc = 0xFFFFFFFF
+    for byte in head + body:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    return head + (crc ^ 0xFFFFFFFF).to_bytes(4, "little") + body
+
+
+def test_what_old_and_new_api_servers_store_is_read(m):
+    """Kubernetes 1.24 stores an empty clusterName, and 1.38 can compress."""
+    plain = envelope("v1", "ConfigMap", metadata("c", "shop", (15, "")))
+    deflater = zlib.compressobj(wbits=-15)
+    stream = deflater.compress(plain) + deflater.flush()
+    deflated = bytes([len(plain)]) + stream
+    first = store(m, "good/0", plain)
+    store(m, "good/1", frame(0, plain))
+    store(m, "good/2", frame(1, deflated))
+    result = get(m, "good/")
+    check_equal("the objects", (result.errors, [o["metadata"]["name"] for o in documents(result.out)]), ("", ["c"] * 3))
+    store(m, "good/0", frame(1, deflated))
+    changes = programs.kedgeutl("diff", f"http://{m.endpoint}@{first}", f"http://{m.endpoint}", "--prefix=/registry/good/0", "--values")
+    check("only managedFields or the encoding changed" in changes.out, changes)
+
+    bad = [(frame(1, deflated)[:-1], "wrong checksum"), (frame(1, deflated)[:8], "cut short"), (frame(2, plain), "algorithm 2"),
+           *((frame(1, body), "malformed") for body in (deflated + b"x", deflated[:-1], b"\1" + stream, b"\x7f" + stream, b"\xff\xff\x7f" + stream))]
+    for i, (value, text) in enumerate(bad):
+        store(m, f"frames/{i}", value)
+        result = get(m, f"frames/{i}")
+        check(result.status == 1 and text in result.errors, f"wanted {text!r}: {result}")
 
 
 def test_other_commands_refuse_the_format_before_they_act(m):

@@ -20,6 +20,7 @@ import (
 
 // Oldest first. Never remove one: Kubernetes drops API versions and fields, but backups still have them.
 var releases = []string{
+	"v0.17.0", "v0.18.0", "v0.19.0", "v0.20.0", "v0.21.0", "v0.22.0", "v0.23.0", "v0.24.0", "v0.25.0", "v0.26.0", "v0.27.0", "v0.28.0",
 	"v0.29.0", "v0.30.0", "v0.31.0", "v0.32.0", "v0.33.0", "v0.34.0", "v0.35.0", "v0.36.0", "v0.37.0", "v0.38.0",
 }
 
@@ -180,7 +181,7 @@ func read(version string) *table {
 	return r.table
 }
 
-// compatible is true if f decodes all that was stored as old. A type changes its name when it graduates to another API version.
+// compatible is true if f misreads nothing that was stored as old. A type changes its name when it graduates to another API version.
 func (t *table) compatible(old field, newer *table, f field, visited map[[2]string]bool) bool {
 	if old.name != f.name || old.shape != f.shape {
 		return false
@@ -191,7 +192,8 @@ func (t *table) compatible(old field, newer *table, f field, visited map[[2]stri
 	}
 	visited[pair] = true
 	for number, inner := range t.messages[old.typ] {
-		if !t.compatible(inner, newer, newer.messages[f.typ][number], visited) {
+		// A field that the new type lacks is reported as unknown, and is never misread.
+		if kept, has := newer.messages[f.typ][number]; has && !t.compatible(inner, newer, kept, visited) {
 			return false
 		}
 	}
