@@ -134,10 +134,12 @@ endif
 CONSOLE := grpc/status/console
 GUIDES := $(GEN)/runbook.html $(GEN)/troubleshooting.html
 $(SOUND)/$(CONSOLE)/assets.o: $(CONSOLE)/console.css $(CONSOLE)/console.js $(GUIDES)
-# The shell functions that `kedgeutl init --update` embeds.
+# The shell functions that `kedgeutl init --update` and `kedgectl undelete` embed.
 $(SOUND)/cmd/kedgeutl/plan/plan.o: cmd/kedgeutl/plan/steps.sh
+UNDELETE := cmd/kedgectl/undelete/objects
+$(SOUND)/$(UNDELETE)/plan_print.o: $(UNDELETE)/functions.sh
 # Link-time optimization does not see symbols that assembler code defines.
-$(SOUND)/$(CONSOLE)/assets.o $(SOUND)/cmd/kedgeutl/plan/plan.o: LTO :=
+$(SOUND)/$(CONSOLE)/assets.o $(SOUND)/cmd/kedgeutl/plan/plan.o $(SOUND)/$(UNDELETE)/plan_print.o: LTO :=
 $(GUIDES): $(GEN)/%.html: $(CONSOLE)/guide.awk docs/guides/%.md
 	@mkdir -p $(@D)
 	LC_ALL=C awk -f $^ >$@

@@ -1,20 +1,17 @@
 """The commands of docs/guides/deleted-objects.md, against a real API server with encrypted Secrets and its controllers."""
 
-import base64
 import json
 import os
 import pathlib
 import re
-import subprocess
 import time
 
 import pytest
 
-from harness import control_plane, programs
+from harness import control_plane
 from harness.clients.metrics_page import metric
-from harness.cluster import Cluster
-from harness.control_plane import KUBECTL, ControlPlane
 from harness.subjects import archive
+from harness.subjects.kubernetes_site import CLAIM, ONCE, POD, Site, define_databases, thing, workload
 from harness.tally import check, check_equal, wait
 
 pytestmark = [pytest.mark.own_suite("it needs Kubernetes, which takes ten minutes to build"),
@@ -23,42 +20,10 @@ pytestmark = [pytest.mark.own_suite("it needs Kubernetes, which takes ten minute
 GUIDE = pathlib.Path(__file__).parents[3] / "docs/guides/deleted-objects.md"
 FROM_HISTORY, FROM_BACKUP, RUN, SELECT = re.findall(r"```sh skip\n(.*?)```", GUIDE.read_text(), re.DOTALL)[:4]
 KINDS = "secrets,cm,pvc,sa,svc,ep,roles,rolebindings,quota,sts,controllerrevisions,deploy,rs,cronjobs,jobs,databases"
-POD = {"containers": [{"name": "c", "image": "shop:1"}]}
-ONCE = POD | {"restartPolicy": "Never"}
-CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
 RBAC = "rbac.authorization.k8s.io"
 
 
-class Site:
-    def __init__(self, folder):
-        self.folder, self.backups = folder, f"{folder}/backups"
-        os.mkdir(self.backups)
-        keys = [{"name": "one", "secret": base64.b64encode(os.urandom(32)).decode()}]
-        pathlib.Path(folder, "enc.yaml").write_text(json.dumps({
-            "apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
-            "resources": [{"resources": ["secrets"], "providers": [{"aescbc": {"keys": keys}}]}]}))
-        cluster = Cluster(1, f"--backup-dir={self.backups}", "--backup-log=1s")
-        self.plane = ControlPlane(cluster, f"--encryption-provider-config={folder}/enc.yaml")
-        cluster.start()
-        self.member = cluster.members[0]
-        wait("the first backup", lambda: metric(self.member, "kedge_backup_successes_total") == 1)
-        self.plane.start()
-
-    def shell(self, commands, stdin=""):
-        path = ":".join([os.path.dirname(programs.KEDGECTL), os.path.dirname(KUBECTL), os.environ["PATH"]])
-        env = programs.environment() | {"PATH": path, "KUBECONFIG": self.plane.path("kubeconfig"), "HOME": self.folder,
-                                        "ETCDCTL_ENDPOINTS": self.member.endpoint}
-        done = subprocess.run(["bash", "-eo", "pipefail", "-c", commands], input=stdin, cwd=self.folder, env=env,
-                              capture_output=True, text=True, check=False, timeout=300)
-        check(done.returncode == 0 and "incomplete" not in done.stderr, f"{commands}\n{done.stdout}\n{done.stderr}")
-        return done
-
-    def create(self, namespace, *objects):
-        self.shell(f"kubectl -n {namespace} create -f -", "\n".join(map(json.dumps, objects)))
-
-    def items(self, namespace, resource, group="api/v1"):
-        return self.plane.get(f"/{group}/namespaces/{namespace}/{resource}")["items"]
-
+class Shop(Site):
     def state(self, namespace):
         items = json.loads(self.shell(f"kubectl -n {namespace} get {KINDS} -o json").stdout)["items"]
         return {f"{o['kind']}/{o['metadata']['name']}": essence(o) for o in items}
@@ -78,24 +43,6 @@ def essence(o):
     kept = {name: value for name, value in o.items() if name not in ("metadata", "status")}
     kept |= {"labels": meta.get("labels"), "owners": [(r["name"], r.get("controller")) for r in meta.get("ownerReferences", [])]}
     return json.dumps(kept, sort_keys=True).replace(meta["uid"], "UID")
-
-
-def thing(version, kind, name, meta=None, **fields):
-    return {"apiVersion": version, "kind": kind, "metadata": {"name": name} | (meta or {})} | fields
-
-
-def workload(kind, name, **spec):
-    template = {"metadata": {"labels": {"app": name}}, "spec": POD}
-    return thing("apps/v1", kind, name, spec={"replicas": 2, "selector": {"matchLabels": {"app": name}}, "template": template} | spec)
-
-
-def define_databases(site):
-    version = {"name": "v1", "served": True, "storage": True, "subresources": {"status": {}},
-               "additionalPrinterColumns": [{"name": "Size", "type": "integer", "jsonPath": ".spec.size"}],
-               "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}}
-    site.create("default", thing("apiextensions.k8s.io/v1", "CustomResourceDefinition", "databases.example.com", spec={
-        "group": "example.com", "scope": "Namespaced", "names": {"kind": "Database", "plural": "databases"}, "versions": [version]}))
-    site.shell("kubectl wait --for=condition=Established crd/databases.example.com")
 
 
 def fill(site, ns):
@@ -134,7 +81,7 @@ def fill(site, ns):
         if name.startswith(("import", "finished")):
             site.plane.patch(f"/api/v1/namespaces/{ns}/pods/{name}/status", {"status": {"phase": "Succeeded"}})
     site.shell(f"kubectl -n {ns} wait --for=condition=Complete job/finished")
-    return {name: value for name, value in site.state(ns).items() if name != "Job/finished"}
+    return site.state(ns)
 
 
 def check_restored(site, ns, before):
@@ -148,7 +95,7 @@ def check_restored(site, ns, before):
 
 
 def test_deleted_objects_come_back_whole(folder):
-    site = Site(folder)
+    site = Shop(folder)
     define_databases(site)
     before = {ns: fill(site, ns) for ns in ("shop", "depot")}
     moment = archive.next_second()
@@ -159,7 +106,7 @@ def test_deleted_objects_come_back_whole(folder):
     site.shell("kubectl wait --for=delete namespace/depot --timeout=2m")
     gone = time.time()
     wait("the archive has the deletion", lambda: metric(site.member, "kedge_backup_log_timestamp_seconds") >= gone)
-    commands = re.sub(r"--from \S+ --identity \S+ --at \S+", f"--from {site.backups} --at {moment}", FROM_BACKUP) + RUN
+    commands = re.sub(r"--from \S+ --identity \S+", f"--from {site.backups} --at {moment}", FROM_BACKUP) + RUN
     warnings = site.shell(commands.replace("shop", "depot")).stderr
     print(warnings)
     check_equal("the warnings", sorted(re.findall(r"^Warning: /registry/\S+/(\S+)", warnings, re.MULTILINE)), ["pg", "token", "unfinished"])
@@ -183,17 +130,17 @@ def test_deleted_objects_come_back_whole(folder):
         check_restored(site, ns, objects)
 
 
-def test_a_late_script_stops_before_the_workloads(folder):
-    site = Site(folder)
+def test_a_late_script_holds_back_what_uses_other_data(folder):
+    site = Shop(folder)
     site.create("default", thing("v1", "ConfigMap", "parent"))
     uid = site.plane.get("/api/v1/namespaces/default/configmaps/parent")["metadata"]["uid"]
     owned = {"ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": "parent", "uid": uid}]}
     site.create("default", thing("v1", "Secret", "theirs", owned, stringData={"p": "old"}), thing("v1", "Secret", "ours", owned),
-                workload("Deployment", "web") | {"metadata": {"name": "web"} | owned})
+                workload("Deployment", "web", pod={"imagePullSecrets": [{"name": "theirs"}]}) | {"metadata": {"name": "web"} | owned})
     write = "kedgectl undelete --resource cm/parent --encryption-provider-config enc.yaml --script >restore.sh\n"
     site.shell("kubectl delete cm/parent --cascade=foreground; kubectl wait --for=delete secret/theirs secret/ours deploy/web\n" + write)
     stopped = site.shell("kubectl create secret generic theirs --from-literal p=new; ! sh restore.sh 2>&1").stdout
-    check("other data: Secret/default/theirs\n" in stopped, stopped)
+    check("secrets/theirs --namespace default exists with other data" in stopped, stopped)
     check_equal("the workloads", site.items("default", "deployments", "apis/apps/v1"), [])
     site.shell(write + RUN)
     secrets = [s["metadata"] for s in site.items("default", "secrets")]

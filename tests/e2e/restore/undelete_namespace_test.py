@@ -1,5 +1,6 @@
 """kedgectl undelete --namespace and --resource on stored objects of our own. deleted_objects_test.py runs them with Kubernetes."""
 
+import json
 import subprocess
 from pathlib import Path
 
@@ -221,25 +222,28 @@ def test_one_object_or_one_resource_is_selected():
     check(result.status != 0 and "for Kubernetes objects" in result.errors and result.out == "exit 1\n", result)
 
 
-def test_a_job_that_finished_after_the_chosen_revision_is_skipped():
+def test_a_job_that_finished_after_the_chosen_revision_does_not_run_again():
     m = server()
-    chosen = fill(m, {"jobs/shop/j": custom("j", "shop")})
-    store(m, "jobs/shop/j", custom("j", "shop", status={"conditions": [{"type": "Complete", "status": "True"}]}))
-    delete_namespace(m, ["jobs/shop/j"])
+    chosen = fill(m, {"jobs/shop/j": custom("j", "shop", spec={}), "example.com/widgets/shop/w": custom("w", "shop")})
+    for key in ("jobs/shop/j", "example.com/widgets/shop/w"):
+        store(m, key, custom(key[-1], "shop", spec={}, status={"conditions": [{"type": "Complete", "status": "True"}]}))
+    delete_namespace(m, ["jobs/shop/j", "example.com/widgets/shop/w"])
     for source in ([], [snapshot(m, "after")]):
-        check_equal(f"with {source}", names(undelete(m, SHOP, f"--revision={chosen}", *source)), ["shop"])
-    refused(m, ["--resource=job/j"], "finished work")
+        result = undelete(m, SHOP, f"--revision={chosen}", *source)
+        check_equal(f"with {source}", (names(result), documents(result.out)[1]["spec"]), (["shop", "j"], {"suspend": True}))
+    refused(m, ["--resource=widgets"], "finished work")
+    check_equal("a request that is named", names(undelete(m, "--resource=widgets/w")), ["shop", "w"])
 
 
-def test_the_script_stops_at_the_first_stage_that_fails():
+def test_the_script_goes_on_after_a_failure_and_tries_once_more():
     m = server()
-    fill(m, {"configmaps/shop/a": config_map("a")})
-    for finish, calls in ((False, ["get"]), (True, ["create", "get"])):
-        delete_namespace(m, [], finish)
-        script = 'kubectl() { echo "called $1" >&2; return 1; }\n' + undelete(m, SHOP, "--script").out
-        done = subprocess.run(["sh"], input=script, capture_output=True, text=True, check=False)
-        check_equal(done.stderr, [line.split()[1] for line in done.stderr.splitlines() if line.startswith("called")], calls)
-        check(done.returncode == 1 and "incomplete" in done.stderr, done)
+    fill(m, {"configmaps/shop/a": config_map("a"), "deployments/shop/web": custom("web", "shop")})
+    delete_namespace(m, ["configmaps/shop/a", "deployments/shop/web"])
+    script = 'kubectl() { [ "$1" != create ] || cat >&2; return 1; }\n' + undelete(m, SHOP, "--script").out
+    done = subprocess.run(["sh"], input=script, capture_output=True, text=True, check=False)
+    sent = [json.loads(line)["metadata"]["name"] for line in done.stderr.splitlines() if line.startswith("{")]
+    check_equal(f"the status and the attempts of {done}", (done.returncode, sent), (1, ["shop", "a", "web"] * 2))
+    check("incomplete" in done.stderr and "configmaps/a --namespace shop was not created" in done.stderr, done)
 
 
 def test_a_pod_that_outlived_its_job_suspends_it():
@@ -283,14 +287,15 @@ def test_the_script_checks_the_cluster_when_it_runs():
     delete_namespace(m, objects)
     script = undelete(m, SHOP, "--script").out
     uid = documents(custom("tenant"))[0]["metadata"]["uid"]
-    for change, error in (("", ""), ("*tenants*) echo new;;", "deleted or replaced"), ("*volumeName*) echo w;;", "without its old volume"),
+    for change, error in (("", ""), ("*tenants*) echo new;;", "deleted or replaced"),
                           ("*claimRef*) echo PersistentVolume/depot/c/;;", "another claim"), ("*claimRef*) ;;", "volume is gone"),
-                          ("get*go-template*) echo a new;;", "other data: a\n")):
-        # Every object exists already, and none has the script's mark.
-        kubectl = f"""kubectl() {{ case "$*" in {change} *tenants*) echo {uid};; *volumeName*) echo v;; *go-template*) echo a old;;
-            *claimRef*) echo PersistentVolume/shop/c/;; create*) cat; false;; patch*) echo patched;; esac; }}\n"""
+                          ("*managedFields*) false;;", "needs a step that failed"),
+                          ("get*go-template*) echo new;;", "configmaps/a --namespace shop exists with other data")):
+        # Every object exists already, and the script has created none.
+        kubectl = f"""kubectl() {{ case "$*" in {change} *tenants*) echo {uid};; *claimRef*) echo PersistentVolume/shop/c/;;
+            get*go-template* | *dry-run*) echo old;; *kind}}/*) echo Kind/;; create*) false;; patch*) echo patched;; esac; }}\n"""
         done = subprocess.run(["sh"], input=kubectl + script, capture_output=True, text=True, check=False)
-        check_equal(f"the status and the workload of {done}", (done.returncode, '"web"' in done.stdout), (1, False) if error else (0, True))
+        check_equal(f"the status of {done}", done.returncode, 1 if error else 0)
         check(error in done.stderr and ("write a new script" in done.stderr) == bool(error) and "patched" not in done.stdout, done)
 
 

@@ -163,6 +163,12 @@ static void print_notes(const struct plan *p)
                 "adopt them\n",
                 p->orphans);
     }
+    if (p->applied > 0 && !p->script) {
+        fprintf(stderr,
+                "Warning: without --script, applied objects (%zu) lose their field managers. The next kubectl apply "
+                "removes no field, and a server-side apply or Helm 4 may need --force-conflicts\n",
+                p->applied);
+    }
 }
 
 static void print_summary(const struct object_source *s, const struct plan *p)

@@ -1,4 +1,5 @@
 /* A plan's objects and notes. */
+#include "base/check.h"
 #include "base/containers/list.h"
 #include "base/text/shell.h"
 #include "cmd/common/kubernetes/changes.h"
@@ -36,6 +37,7 @@ struct plan_object *plan_add(struct plan *p, struct plan_object object)
         o->past = NULL;
         o->error = "has no metadata";
     }
+    o->number = p->by_key.count + 1;
     o->uid = json_tree_get_string(metadata, "uid");
     *(p->objects == NULL ? &p->objects : &p->last_object->next) = o;
     p->last_object = o;
@@ -101,6 +103,12 @@ const struct json_tree *plan_controller_reference(const struct plan_object *o)
     return reference;
 }
 
+struct plan_object *plan_main_owner(const struct plan *p, const struct plan_object *o)
+{
+    const struct json_tree *controller = plan_controller_reference(o);
+    return plan_owner(p, controller != NULL ? controller : json_tree_first(o->past, "metadata.ownerReferences"));
+}
+
 bool plan_is_container(struct object_id id)
 {
     return resource_is(id, "namespaces") || resource_is(id, RESOURCE_CRDS);
@@ -141,23 +149,34 @@ void plan_note(struct plan *p, struct plan_note note)
 {
     struct plan_note *copy = arena_alloc(p->arena, sizeof *copy);
     *copy = note;
+    note.object->has_step |= note.command != NULL;
     *(p->notes == NULL ? &p->notes : &p->last_note->next) = copy;
     p->last_note = copy;
 }
 
-void plan_check(struct plan *p, const struct plan_object *o, enum plan_stage stage, const char *condition,
-                const char *problem)
+void plan_step_if_ours(struct plan *p, struct plan_object *o, enum plan_stage stage, const char *command)
 {
-    const char *command =
-        arena_printf(p->arena, "stop %s %s", resource_arguments(p->arena, o->id), shell_quote(p->arena, problem));
-    plan_note(p, (struct plan_note){.object = o, .command = command, .unless = condition, .stage = stage});
+    plan_note(p, (struct plan_note){.object = o,
+                                    .command = arena_printf(p->arena, "{ %s; }", command),
+                                    .unless = arena_printf(p->arena, "! is_ours %zu", o->number),
+                                    .stage = stage});
+}
+
+const char *plan_amend(const struct plan *p, const struct plan_object *o, const struct json_tree *patch)
+{
+    return arena_printf(p->arena, "amend %zu %s", o->number, plan_shell_json(p, patch));
+}
+
+struct json_tree *plan_json(const struct plan *p, const char *text)
+{
+    struct json_tree *tree = json_tree_parse(p->arena, bytes_str(text), JSON_TREE_MAX_DEPTH);
+    CHECK(tree != NULL);
+    return tree;
 }
 
 const char *plan_shell_field(const struct plan *p, struct object_id id, const char *path)
 {
-    /* A failed request must not look like an empty field, and `set -e` ignores it inside a condition. */
-    return arena_printf(p->arena, "\"$(kubectl get %s --ignore-not-found -o 'jsonpath={.%s}' || kill $$)\"",
-                        resource_arguments(p->arena, id), path);
+    return arena_printf(p->arena, "\"$(field %s -o 'jsonpath={.%s}')\"", resource_arguments(p->arena, id), path);
 }
 
 const char *plan_shell_json(const struct plan *p, const struct json_tree *tree)

@@ -22,6 +22,7 @@ enum plan_stage {
     STAGE_WORKLOADS,
     STAGE_CUSTOM,
     STAGE_ADMISSION, /* quotas and webhooks, which could refuse the others */
+    STAGE_MANAGERS,  /* its steps end a script's right to change an object */
     STAGE_COUNT,
 };
 
@@ -33,6 +34,12 @@ enum plan_outcome {
     PLAN_FINISHED,
     PLAN_UNREADABLE,
     PLAN_OUTCOMES,
+};
+
+struct plan_blocker {
+    const struct plan_object *state; /* blocks if it exists with other data */
+    bool if_missing;                 /* and if it could not be created */
+    struct plan_blocker *next;
 };
 
 struct plan_object {
@@ -50,19 +57,23 @@ struct plan_object {
     enum plan_outcome outcome;
     enum plan_stage stage;
     struct bytes uid;
+    size_t number; /* what a script calls it */
+    struct plan_blocker *blockers;
     int depth;          /* the length of its chain of owners */
     bool selected;      /* as opposed to a Namespace, CRD or volume that a selected object needs */
     bool pod_succeeded; /* it controls a Pod that has */
     bool pod_unsettled; /* or one that may yet, or whose end is not known */
     bool checked;       /* a script makes sure that it still exists */
     bool made_by_step;  /* a script need not create it */
+    bool has_step;
+    bool may_be_unserved; /* it is built in, and has an alpha or beta version */
     struct plan_object *next;
     struct keymap_node by_key, by_uid, by_live_uid;
 };
 
 /* A warning, a step, or both. All texts are safe for a terminal. */
 struct plan_note {
-    const struct plan_object *object;
+    struct plan_object *object;
     const char *text;    /* follows the key in a sentence; NULL for a step that only a script takes */
     const char *command; /* for a shell; NULL for a warning */
     const char *unless;  /* a shell condition under which a script skips the command; may be NULL */
@@ -82,6 +93,7 @@ struct plan {
     struct plan_object **order; /* the objects with PLAN_CREATE */
     size_t counts[PLAN_OUTCOMES];
     size_t orphans;                      /* objects that only a script returns to their owners */
+    size_t applied;                      /* objects that only a script returns to the managers that applied them */
     const struct plan_object *truncated; /* a Namespace or CRD that was already being emptied at the revision */
 
     struct keymap by_key, by_uid, by_live_uid;

@@ -4,6 +4,11 @@
 
 #include "cmd/kedgectl/undelete/objects/plan.h"
 
+/* The field manager with which a script writes; see functions.sh. */
+#define PLAN_MANAGER "kedge-undelete"
+
+enum { PLAN_MAX_DEPTH = 32 }; /* a longer chain of owners is taken for a cycle */
+
 /* --- plan.c ------------------------------------------------------------------------------------------------------- */
 
 /* Returns false if the set had the text already. */
@@ -14,6 +19,8 @@ struct plan_object *plan_owner(const struct plan *p, const struct json_tree *ref
 struct plan_object *plan_survivor(const struct plan *p, struct bytes uid);
 struct plan_object *plan_job_of(const struct plan *p, const struct json_tree *pod);
 struct plan_object *plan_service_of(const struct plan *p, const struct plan_object *endpoints);
+struct plan_object *plan_main_owner(const struct plan *p,
+                                    const struct plan_object *o); /* its controller, or the first */
 const struct json_tree *plan_controller_reference(const struct plan_object *o);
 
 bool plan_is_container(struct object_id id);
@@ -27,9 +34,12 @@ bool plan_same(struct arena *arena, const struct json_tree *a, const struct json
 void plan_note(struct plan *p, struct plan_note note);
 #define PLAN_WARN(p, o, ...)                                                                                           \
     plan_note(p, (struct plan_note){.object = (o), .text = arena_printf((p)->arena, __VA_ARGS__)})
-/* A script may run long after it was written. This step stops it unless the shell condition holds. */
-void plan_check(struct plan *p, const struct plan_object *o, enum plan_stage stage, const char *condition,
-                const char *problem);
+/* A step for a script, which skips it unless it has created the object itself. */
+void plan_step_if_ours(struct plan *p, struct plan_object *o, enum plan_stage stage, const char *command);
+/* A script's command that applies a merge patch. */
+const char *plan_amend(const struct plan *p, const struct plan_object *o, const struct json_tree *patch);
+/* Parses a constant. */
+struct json_tree *plan_json(const struct plan *p, const char *text);
 /* Shell words: one that expands to a field of the live object, and a tree as quoted JSON. */
 const char *plan_shell_field(const struct plan *p, struct object_id id, const char *path);
 const char *plan_shell_json(const struct plan *p, const struct json_tree *tree);
@@ -41,6 +51,8 @@ void plan_observe_pod(const struct plan *p, const struct plan_object *pod);
 /* These may change the outcome from PLAN_CREATE. */
 void plan_job(struct plan *p, struct plan_object *o);
 void plan_pod(struct plan *p, struct plan_object *o);
+
+/* plan_requests.c; it may change the outcome too */
 void plan_custom(struct plan *p, struct plan_object *o);
 
 /* plan_volumes.c */
@@ -52,14 +64,25 @@ void plan_volume(struct plan *p, struct plan_object *o);
 void plan_reserve_addresses(struct plan *p, const struct plan_object *service);
 void plan_service(struct plan *p, struct plan_object *o);
 void plan_secret(struct plan *p, struct plan_object *o);
-void plan_definition(struct plan *p, struct plan_object *o);
 /* Returns false if this is no default ServiceAccount, or one that somebody has set up since. */
 bool plan_default_account(struct plan *p, struct plan_object *o);
 
+/* plan_versions.c */
+void plan_definition(struct plan *p, struct plan_object *o);
+void plan_version(struct plan *p, struct plan_object *o);
+
+/* plan_blockers.c. Call it once all outcomes are known, and before plan_owners. */
+void plan_blockers(const struct plan *p, struct plan_object *o);
+
+/* plan_managers.c */
+/* Whether an earlier script has created it, and stopped before it was done with it. */
+bool plan_is_unfinished(const struct plan_object *o);
+void plan_managers(struct plan *p, struct plan_object *o);
+
 /* plan_owners.c */
 int plan_depth(const struct plan *p, const struct plan_object *o);
-/* Whether an earlier script created it, and stopped before it set the owners. */
-bool plan_awaits_owners(const struct plan_object *o);
+/* PLAN_GENERATED or PLAN_FINISHED if all its owners have such an outcome; otherwise PLAN_CREATE. */
+enum plan_outcome plan_outcome_of_owners(const struct plan *p, const struct plan_object *o);
 void plan_owners(struct plan *p, struct plan_object *o);
 
 #endif

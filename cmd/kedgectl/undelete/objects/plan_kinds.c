@@ -1,10 +1,5 @@
-/* The kinds that the API server would not take back as they were stored: Services, accounts, tokens and CRDs. */
+/* The kinds that the API server would not take back as they were stored: Services, accounts and tokens. */
 #include "cmd/kedgectl/undelete/objects/plan_impl.h"
-
-static struct json_tree *new_object(const struct plan *p)
-{
-    return json_tree_new(p->arena, JSON_TREE_OBJECT, (struct bytes){0});
-}
 
 /* --- Services ----------------------------------------------------------------------------------------------------- */
 
@@ -22,7 +17,7 @@ void plan_reserve_addresses(struct plan *p, const struct plan_object *service)
     plan_remember(p, &p->taken_addresses, json_tree_text(spec, "healthCheckNodePort"));
 }
 
-static bool give_up_if_taken(struct plan *p, const struct plan_object *o, struct json_tree *parent, const char *field,
+static bool give_up_if_taken(struct plan *p, struct plan_object *o, struct json_tree *parent, const char *field,
                              struct bytes value)
 {
     if (keymap_find(&p->taken_addresses, value) == NULL) {
@@ -78,7 +73,7 @@ static bool has_settings(const struct json_tree *account)
 
 static struct json_tree *copy_fields(const struct plan *p, const struct json_tree *from, const char *const *names)
 {
-    struct json_tree *copy = new_object(p);
+    struct json_tree *copy = plan_json(p, "{}");
     for (; *names != NULL; names++) {
         json_tree_set(p->arena, copy, *names, json_tree_get(from, *names));
     }
@@ -99,65 +94,14 @@ bool plan_default_account(struct plan *p, struct plan_object *o)
     struct json_tree *account = copy_fields(p, o->past, fields);
     json_tree_set(p->arena, account, "metadata", copy_fields(p, json_tree_get(o->past, "metadata"), metadata));
     struct plan_note step = {.object = o, .stage = STAGE_ACCOUNTS};
-    step.command = arena_printf(p->arena, "printf %%s %s | kubectl apply --server-side --field-manager=kedgectl -f -",
-                                plan_shell_json(p, account));
+    step.command =
+        arena_printf(p->arena, "printf %%s %s | kubectl apply --server-side --field-manager=" PLAN_MANAGER " -f -",
+                     plan_shell_json(p, account));
     if (has_settings(o->past)) {
         step.text = "lacks its settings if Kubernetes creates it first. Add them, then replace the Pods that started "
                     "without them";
     }
     plan_note(p, step);
+    o->made_by_step = true;
     return true;
-}
-
-/* --- CustomResourceDefinitions ------------------------------------------------------------------------------------ */
-
-static void move_field(const struct plan *p, struct json_tree *from, const char *old, struct json_tree *to,
-                       const char *name)
-{
-    json_tree_set(p->arena, to, name, json_tree_get(from, old));
-    json_tree_remove(from, old);
-}
-
-/* v1beta1 has what all versions share at the top of the spec. */
-static void move_to_versions(const struct plan *p, struct json_tree *spec, const char *old, const char *name)
-{
-    const struct json_tree *shared = json_tree_get(spec, old);
-    for (struct json_tree *version = json_tree_first(spec, "versions"); version != NULL; version = version->next) {
-        json_tree_set(p->arena, version, name, shared);
-    }
-    json_tree_remove(spec, old);
-}
-
-static void convert_to_v1(const struct plan *p, struct json_tree *definition)
-{
-    struct json_tree *spec = json_tree_get(definition, "spec"), *conversion = json_tree_get(spec, "conversion");
-    json_tree_get(definition, "apiVersion")->text = bytes_str("apiextensions.k8s.io/v1");
-    json_tree_remove(spec, "version");
-    move_to_versions(p, spec, "validation", "schema");
-    move_to_versions(p, spec, "subresources", "subresources");
-    move_to_versions(p, spec, "selectableFields", "selectableFields");
-    move_to_versions(p, spec, "additionalPrinterColumns", "additionalPrinterColumns");
-    for (const struct json_tree *version = json_tree_first(spec, "versions"); version != NULL;
-         version = version->next) {
-        for (struct json_tree *c = json_tree_first(version, "additionalPrinterColumns"); c != NULL; c = c->next) {
-            move_field(p, c, "JSONPath", c, "jsonPath");
-        }
-    }
-    struct json_tree *webhook = new_object(p);
-    move_field(p, conversion, "webhookClientConfig", webhook, "clientConfig");
-    move_field(p, conversion, "conversionReviewVersions", webhook, "conversionReviewVersions");
-    json_tree_set(p->arena, conversion, "webhook", webhook->first != NULL ? webhook : NULL);
-}
-
-void plan_definition(struct plan *p, struct plan_object *o)
-{
-    /* The API server stores this version, but no longer serves it. */
-    if (json_tree_is(o->past, "apiVersion", "apiextensions.k8s.io/v1beta1")) {
-        convert_to_v1(p, o->past);
-    }
-    struct plan_note step = {.object = o, .stage = STAGE_CONTAINERS};
-    step.text = "takes a moment to be served. If kubectl refuses its objects, wait for it and run undelete again";
-    step.command = arena_printf(p->arena, "kubectl wait --for=condition=Established --timeout=1m %s",
-                                resource_arguments(p->arena, o->id));
-    plan_note(p, step);
 }

@@ -2,19 +2,26 @@
  * not exist. So only references to surviving owners stay, and a script adds the others once their UIDs are known. */
 #include "cmd/kedgectl/undelete/objects/plan_impl.h"
 
-/* An annotation with the old UID. It tells a restored object from somebody else's, which must not get an owner. */
-#define MARK "kedge-undelete"
-
-enum { MAX_DEPTH = 32 }; /* a longer chain of owners is taken for a cycle */
-
 int plan_depth(const struct plan *p, const struct plan_object *o)
 {
     int depth = -1;
-    for (; o != NULL && depth < MAX_DEPTH; depth++) {
-        const struct json_tree *controller = plan_controller_reference(o);
-        o = plan_owner(p, controller != NULL ? controller : json_tree_first(o->past, "metadata.ownerReferences"));
+    for (; o != NULL && depth < PLAN_MAX_DEPTH; depth++) {
+        o = plan_main_owner(p, o);
     }
     return depth;
+}
+
+enum plan_outcome plan_outcome_of_owners(const struct plan *p, const struct plan_object *o)
+{
+    enum plan_outcome outcome = PLAN_CREATE;
+    for (const struct json_tree *r = json_tree_first(o->past, "metadata.ownerReferences"); r != NULL; r = r->next) {
+        const struct plan_object *owner = plan_owner(p, r);
+        if (owner == NULL || (owner->outcome != PLAN_GENERATED && owner->outcome != PLAN_FINISHED)) {
+            return PLAN_CREATE;
+        }
+        outcome = owner->outcome;
+    }
+    return outcome;
 }
 
 /* Appends shell text that expands to the reference with its owner's new UID. */
@@ -33,36 +40,17 @@ static void append_reference(const struct plan *p, struct buffer *out, const str
     buffer_printf(out, "'}'");
 }
 
-bool plan_awaits_owners(const struct plan_object *o)
+/* An operator may have adopted the object meanwhile. */
+static void add_adoption(struct plan *p, struct plan_object *o, struct bytes references)
 {
-    return o->uid.len > 0 && bytes_equal(json_tree_text(o->live, "metadata.annotations." MARK), o->uid);
-}
-
-static void add_adoption(struct plan *p, const struct plan_object *o, struct bytes references)
-{
-    struct json_tree *metadata = json_tree_get(o->past, "metadata");
-    const struct json_tree *uid = json_tree_new(p->arena, JSON_TREE_STRING, o->uid);
-    struct plan_note step = {.object = o, .stage = STAGE_ADMISSION};
+    const char *command = arena_printf(
+        p->arena, "[ -n %s ] || amend %zu '{\"metadata\":{\"ownerReferences\":['%.*s']}}'",
+        plan_shell_field(p, o->id, "metadata.ownerReferences"), o->number, (int)references.len, references.data);
     p->orphans++;
-    if (!p->script) {
-        return;
-    }
-    if (json_tree_first(metadata, "annotations") == NULL) {
-        json_tree_set(p->arena, metadata, "annotations", json_tree_new(p->arena, JSON_TREE_OBJECT, (struct bytes){0}));
-    }
-    json_tree_set(p->arena, json_tree_get(metadata, "annotations"), MARK, uid);
-    step.unless = arena_printf(p->arena, "[ %s != %s ]",
-                               plan_shell_field(p, o->id, "metadata.annotations." MARK "}{.metadata.ownerReferences"),
-                               resource_word(p->arena, o->uid));
-    /* The removal fails, and the whole patch with it, if the object was replaced in between. */
-    step.command = arena_printf(
-        p->arena,
-        "kubectl patch %s --type=json -p '[{\"op\":\"remove\",\"path\":\"/metadata/annotations/" MARK "\"},"
-        "{\"op\":\"add\",\"path\":\"/metadata/ownerReferences\",\"value\":['%.*s']}]' || failed=1",
-        resource_arguments(p->arena, o->id), (int)references.len, references.data);
-    plan_note(p, step);
+    plan_step_if_ours(p, o, STAGE_ADMISSION, command);
 }
 
+/* A script may run long after it was written. */
 static void check_survivor(struct plan *p, struct plan_object *owner)
 {
     if (owner->checked) {
@@ -71,7 +59,10 @@ static void check_survivor(struct plan *p, struct plan_object *owner)
     const char *same = arena_printf(p->arena, "[ %s = %s ]",
                                     plan_shell_field(p, owner->id, "metadata.uid}{.metadata.deletionTimestamp"),
                                     resource_word(p->arena, json_tree_text(owner->live, "metadata.uid")));
-    plan_check(p, owner, STAGE_CHECK, same, "was deleted or replaced, so Kubernetes would delete what it owned");
+    const char *stop =
+        arena_printf(p->arena, "stop %s was deleted or replaced, so Kubernetes would delete what it owned",
+                     resource_arguments(p->arena, owner->id));
+    plan_note(p, (struct plan_note){.object = owner, .command = stop, .unless = same, .stage = STAGE_CHECK});
     owner->checked = true;
 }
 

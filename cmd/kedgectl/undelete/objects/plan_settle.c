@@ -69,7 +69,7 @@ static bool is_generated(const struct plan *p, const struct plan_object *o)
     return resource_is(o->id, "configmaps") && bytes_equal(o->id.name, bytes_str("kube-root-ca.crt"));
 }
 
-static void explain_generated(struct plan *p, const struct plan_object *o)
+static void explain_generated(struct plan *p, struct plan_object *o)
 {
     const struct plan_object *controller = plan_owner(p, plan_controller_reference(o));
     if (resource_is(o->id, "persistentvolumeclaims")) {
@@ -113,11 +113,13 @@ static void check_replacement(struct plan *p, struct plan_object *o)
 
 /* --- one object --------------------------------------------------------------------------------------------------- */
 
-static void await_deletion(struct plan *p, const struct plan_object *o)
+/* Nothing can return without its Namespace or CRD. Any other object must not hold up the rest for long. */
+static void await_deletion(struct plan *p, struct plan_object *o)
 {
     const char *command =
-        arena_printf(p->arena, "while [ -n %s ]; do echo Waiting for the deletion of %s; sleep 2; done",
-                     plan_shell_field(p, o->id, "metadata.deletionTimestamp"), resource_arguments(p->arena, o->id));
+        arena_printf(p->arena, "while [ -n %s ]%s; do echo Waiting for the deletion of %s; sleep 2; done",
+                     plan_shell_field(p, o->id, "metadata.deletionTimestamp"),
+                     plan_is_container(o->id) ? "" : " && is_patient", resource_arguments(p->arena, o->id));
     PLAN_WARN(p, o, "is still terminating. kubectl can create it only after it is gone");
     plan_note(p, (struct plan_note){.object = o, .command = command, .stage = STAGE_WAIT});
 }
@@ -141,6 +143,11 @@ static void decide(struct plan *p, struct plan_object *o)
         }
         return;
     }
+    /* What belongs to a Pod or a request goes with it, unless it holds data. */
+    if (o->stage != STAGE_STATE && !plan_is_named(p, o->id) && plan_outcome_of_owners(p, o) != PLAN_CREATE) {
+        o->outcome = plan_outcome_of_owners(p, o);
+        return;
+    }
     if (o->error != NULL) {
         PLAN_WARN(p, o, "%s", o->error);
     }
@@ -149,9 +156,14 @@ static void decide(struct plan *p, struct plan_object *o)
         return;
     }
     o->outcome = PLAN_CREATE;
-    o->made_by_step = !plan_stays(p, o) && plan_default_account(p, o);
+    if (!plan_stays(p, o)) {
+        plan_default_account(p, o);
+    }
     if (rule.apply != NULL) {
         rule.apply(p, o);
+    }
+    if (o->outcome == PLAN_CREATE) {
+        plan_version(p, o);
     }
     if (o->outcome == PLAN_CREATE && plan_is_terminating(o->live)) {
         await_deletion(p, o);
@@ -204,8 +216,7 @@ static void gather_facts(struct plan *p, struct plan_object *o)
 
 static void remove_assigned_fields(struct json_tree *object)
 {
-    static const char *const assigned[] = {"uid", "resourceVersion", "managedFields", "deletionTimestamp",
-                                           "deletionGracePeriodSeconds"};
+    static const char *const assigned[] = {"uid", "resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds"};
     json_tree_remove(object, "status");
     for (size_t i = 0; i < sizeof assigned / sizeof assigned[0]; i++) {
         json_tree_remove(json_tree_get(object, "metadata"), assigned[i]);
@@ -230,19 +241,27 @@ void plan_settle(struct plan *p)
     for (struct plan_object *o = p->objects; o != NULL; o = o->next) {
         gather_facts(p, o);
     }
-    for (struct plan_object *o = p->objects; o != NULL; o = o->next) {
-        if (o->selected) {
-            decide_with_needs(p, o);
+    for (int depth = 0; depth <= PLAN_MAX_DEPTH; depth++) { /* owners first */
+        for (struct plan_object *o = p->objects; o != NULL; o = o->next) {
+            if (o->selected && o->depth == depth) {
+                decide_with_needs(p, o);
+            }
         }
+    }
+    for (struct plan_object *o = p->objects; o != NULL; o = o->next) {
+        plan_blockers(p, o);
     }
     p->order = arena_alloc(p->arena, (p->by_key.count + 1) * sizeof(struct plan_object *));
     for (struct plan_object *o = p->objects; o != NULL; o = o->next) {
-        if (o->outcome == PLAN_CREATE) {
+        const bool needs_steps =
+            o->outcome == PLAN_EXISTS && o->past != NULL && (o->made_by_step || plan_is_unfinished(o));
+        if (o->outcome == PLAN_CREATE || needs_steps) {
             plan_owners(p, o);
             remove_assigned_fields(o->past);
+            plan_managers(p, o);
+        }
+        if (o->outcome == PLAN_CREATE) {
             p->order[p->counts[PLAN_CREATE]] = o;
-        } else if (o->outcome == PLAN_EXISTS && plan_awaits_owners(o)) {
-            plan_owners(p, o);
         }
         p->counts[o->outcome]++;
     }

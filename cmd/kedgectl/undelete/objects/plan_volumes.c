@@ -16,7 +16,6 @@ static void remove_binding_annotations(struct json_tree *object)
 {
     struct json_tree *annotations = json_tree_at(object, "metadata.annotations");
     json_tree_remove(annotations, "pv.kubernetes.io/bind-completed");
-    json_tree_remove(annotations, "pv.kubernetes.io/bound-by-controller");
     json_tree_remove(annotations, "volume.kubernetes.io/selected-node");
 }
 
@@ -24,13 +23,14 @@ void plan_volume(struct plan *p, struct plan_object *o)
 {
     struct json_tree *claim = json_tree_at(o->past, "spec.claimRef");
     remove_binding_annotations(o->past);
+    json_tree_remove(json_tree_at(o->past, "metadata.annotations"), "pv.kubernetes.io/bound-by-controller");
     json_tree_remove(claim, "uid");
     json_tree_remove(claim, "resourceVersion");
     PLAN_WARN(p, o, "returns as an object only. Check that its disk still has the data, and that nothing else uses it");
 }
 
 /* Without the UID, claimRef still reserves the volume for a claim of that name. The test protects a later binding. */
-static void add_rebinding(struct plan *p, const struct plan_object *claim, struct bytes uid)
+static void add_rebinding(struct plan *p, struct plan_object *claim, struct bytes uid)
 {
     const struct object_id volume = plan_volume_of(claim);
     struct plan_note step = {
@@ -48,7 +48,7 @@ static void add_rebinding(struct plan *p, const struct plan_object *claim, struc
     buffer_free(&patch);
 }
 
-static void add_retention(struct plan *p, const struct plan_object *volume)
+static void add_retention(struct plan *p, struct plan_object *volume)
 {
     struct plan_note step = {.object = volume, .text = "must be retained at once", .stage = STAGE_RETAIN};
     step.command =
@@ -60,7 +60,7 @@ static void add_retention(struct plan *p, const struct plan_object *volume)
 }
 
 /* The volume must exist, and be free, reserved for this claim or bound to it. */
-static void check_volume(struct plan *p, const struct plan_object *claim)
+static void check_volume(struct plan *p, struct plan_object *claim)
 {
     const struct object_id volume = plan_volume_of(claim);
     const char *holder = arena_printf(p->arena, "%s/%s", resource_word(p->arena, claim->id.namespace),
@@ -69,10 +69,13 @@ static void check_volume(struct plan *p, const struct plan_object *claim)
         p->arena, "case %s in PersistentVolume/// | PersistentVolume/%s/ | PersistentVolume/%s/%s) ;; *) false ;; esac",
         plan_shell_field(p, volume, "kind}/{.spec.claimRef.namespace}/{.spec.claimRef.name}/{.spec.claimRef.uid"),
         holder, holder, plan_shell_field(p, claim->id, "metadata.uid"));
-    plan_check(p, claim, STAGE_STATE, available, "cannot bind, because its volume is gone or has another claim");
+    const char *complaint =
+        arena_printf(p->arena, "complain %s cannot bind, because its volume is gone or has another claim",
+                     resource_arguments(p->arena, claim->id));
+    plan_note(p, (struct plan_note){.object = claim, .command = complaint, .unless = available, .stage = STAGE_STATE});
 }
 
-static void bind_to_live(struct plan *p, const struct plan_object *o, const struct plan_object *volume)
+static void bind_to_live(struct plan *p, struct plan_object *o, struct plan_object *volume)
 {
     const struct json_tree *holder = json_tree_at(volume->live, "spec.claimRef");
     const struct object_id holder_id = {o->id.resource, json_tree_text(holder, "namespace"),
@@ -105,7 +108,7 @@ static void bind_to_live(struct plan *p, const struct plan_object *o, const stru
 void plan_claim(struct plan *p, struct plan_object *o)
 {
     const struct object_id id = plan_volume_of(o);
-    const struct plan_object *volume = plan_find(p, id);
+    struct plan_object *volume = plan_find(p, id);
     const char *name = resource_word(p->arena, id.name);
     remove_binding_annotations(o->past);
     if (id.name.len == 0) {
@@ -116,10 +119,6 @@ void plan_claim(struct plan *p, struct plan_object *o)
     }
     json_tree_set(p->arena, json_tree_get(o->past, "spec"), "volumeName",
                   json_tree_new(p->arena, JSON_TREE_STRING, id.name));
-    if (o->outcome == PLAN_CREATE) {
-        const char *same = arena_printf(p->arena, "[ %s = %s ]", plan_shell_field(p, o->id, "spec.volumeName"), name);
-        plan_check(p, o, STAGE_STATE, same, "exists again without its old volume");
-    }
     if (o->outcome == PLAN_EXISTS && !bytes_equal(json_tree_text(o->live, "spec.volumeName"), id.name)) {
         PLAN_WARN(p, o,
                   "exists again, but without its old volume %s. To go back to that, stop what uses the claim, delete "

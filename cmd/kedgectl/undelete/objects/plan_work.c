@@ -1,4 +1,4 @@
-/* Jobs, Pods and custom resources. Only their status says that their work is done, and kubectl cannot create a status. */
+/* Jobs and Pods. Only their status says that their work is done, and kubectl cannot create a status. */
 #include "cmd/kedgectl/undelete/objects/plan_impl.h"
 
 static bool has_condition(const struct json_tree *object, const char *type)
@@ -20,13 +20,6 @@ static void leave_finished(struct plan *p, struct plan_object *o, bool finished_
     } else if (!finished_then) {
         PLAN_WARN(p, o, "finished after the chosen revision, and is skipped");
     }
-}
-
-static void leave_until_named(struct plan *p, struct plan_object *o, const char *reason)
-{
-    o->outcome = PLAN_FINISHED;
-    PLAN_WARN(p, o, "%s, and is skipped. To run it again, pass --resource %s", reason,
-              resource_arguments(p->arena, o->id));
 }
 
 /* --- Jobs --------------------------------------------------------------------------------------------------------- */
@@ -88,11 +81,30 @@ static void remove_uid_labels(struct json_tree *labels)
     json_tree_remove(labels, "batch.kubernetes.io/controller-uid");
 }
 
+/* The next deployment would run a missing Job again. So it returns suspended, and a script resumes it once it has its status. */
+static void keep_finished(struct plan *p, struct plan_object *o, const struct json_tree *end)
+{
+    struct json_tree *spec = json_tree_get(o->past, "spec");
+    if (p->script && (has_condition(end, "Complete") || has_condition(end, "Failed"))) {
+        struct json_tree *status = plan_json(p, "{}"), *resumption = plan_json(p, "{\"spec\":{\"suspend\":false}}");
+        json_tree_set(p->arena, status, "status", json_tree_get(end, "status"));
+        json_tree_set(p->arena, json_tree_get(resumption, "spec"), "suspend", json_tree_get(spec, "suspend"));
+        plan_step_if_ours(p, o, STAGE_WORKLOADS,
+                          arena_printf(p->arena, "%s --subresource=status && %s", plan_amend(p, o, status),
+                                       plan_amend(p, o, resumption)));
+    } else {
+        PLAN_WARN(p, o, "had finished, and returns suspended, so that no deployment runs it again");
+    }
+    json_tree_set(p->arena, spec, "suspend", plan_json(p, "true"));
+}
+
 void plan_job(struct plan *p, struct plan_object *o)
 {
     struct json_tree *spec = json_tree_get(o->past, "spec");
     const bool finished = job_succeeded(o->past) || job_failed(o->past);
-    if (finished || job_succeeded(o->last)) {
+    const struct json_tree *end = job_succeeded(o->last) ? o->last : o->past;
+    const bool has_ended = finished || job_succeeded(o->last);
+    if (has_ended && json_tree_is(plan_controller_reference(o), "kind", "CronJob")) { /* it is in no manifest */
         leave_finished(p, o, finished);
         return;
     }
@@ -106,9 +118,13 @@ void plan_job(struct plan *p, struct plan_object *o)
         remove_uid_labels(json_tree_at(spec, "template.metadata.labels"));
         remove_uid_labels(json_tree_at(o->past, "metadata.labels"));
     }
+    if (has_ended) {
+        keep_finished(p, o, end);
+        return;
+    }
     const char *reason = reason_to_suspend(p, o);
     if (reason != NULL) {
-        json_tree_set(p->arena, spec, "suspend", json_tree_new(p->arena, JSON_TREE_LITERAL, bytes_str("true")));
+        json_tree_set(p->arena, spec, "suspend", plan_json(p, "true"));
         PLAN_WARN(p, o,
                   "%s, so it returns suspended. To run it from the start:\n"
                   "  kubectl patch %s -p '{\"spec\":{\"suspend\":false}}'",
@@ -144,35 +160,14 @@ void plan_pod(struct plan *p, struct plan_object *o)
     if (pod_finished(o->past) || (runs_once && !unclear && pod_finished(o->last))) {
         leave_finished(p, o, pod_finished(o->past));
     } else if (runs_once && unclear && !plan_is_named(p, o->id)) {
-        leave_until_named(p, o, "may have finished after the chosen revision");
+        o->outcome = PLAN_FINISHED;
+        PLAN_WARN(p, o,
+                  "may have finished after the chosen revision, and is skipped. To run it again, pass --resource %s",
+                  resource_arguments(p->arena, o->id));
     }
     if (!author_chose_node(o->past)) {
         json_tree_remove(spec, "nodeName");
     }
     json_tree_remove(spec, "priority");            /* admission refuses one that its class no longer has */
     json_tree_remove(spec, "ephemeralContainers"); /* not allowed in a new Pod */
-}
-
-/* --- custom resources --------------------------------------------------------------------------------------------- */
-
-/* A phase would not do: long-lived resources also report "Succeeded" or "Failed". */
-static bool has_end_time(const struct json_tree *object)
-{
-    const struct json_tree *status = json_tree_get(object, "status");
-    return json_tree_get_string(status, "completionTime").len > 0 ||
-           json_tree_get_string(status, "completionTimestamp").len > 0 ||
-           json_tree_get_string(status, "finishedAt").len > 0;
-}
-
-void plan_custom(struct plan *p, struct plan_object *o)
-{
-    const bool has_status = json_tree_first(o->past, "status") != NULL || json_tree_first(o->last, "status") != NULL;
-    if ((has_end_time(o->past) || has_end_time(o->last)) && !plan_is_named(p, o->id)) {
-        leave_until_named(p, o, "had finished according to its status");
-    } else if (has_status && plan_remember(p, &p->warned_resources, o->id.resource)) {
-        PLAN_WARN(p, o,
-                  "loses its status, like all %s. Their operator may repeat work, such as a backup or an "
-                  "initialization. If that would do harm, stop the operator first",
-                  resource_name(p->arena, o->id.resource));
-    }
 }

@@ -107,7 +107,7 @@ static void test_state_precedes_its_owners_and_only_lossless_objects_are_skipped
     decide();
     expect(true, "order: shop password rs web user db quota.");
     expect(true, "db loses its status");
-    expect(true, "kubectl patch secrets/password");
+    expect(true, "|| amend 7 '{'metadata':{'ownerReferences':[");
     expect(false, "'uid':'db'");
 }
 
@@ -116,9 +116,10 @@ static void test_finished_work_does_not_run_again(void **state)
     static const struct {
         const char *key, *then, *last, *wanted;
     } cases[] = {
-        {"jobs/shop/x", CONDITION("Complete"), NULL, "order:."},
-        {"jobs/shop/x", CONDITION("Failed"), NULL, "order:."},
-        {"jobs/shop/x", "", CONDITION("SuccessCriteriaMet"), "order:.\nx finished after"},
+        {"jobs/shop/x", ",'spec':{}" CONDITION("Complete"), NULL,
+         "--subresource=status && amend 1 '{'spec':{'suspend':false}}'"},
+        {"jobs/shop/x", ",'spec':{}" CONDITION("Failed"), NULL, "'spec':{'suspend':true}"},
+        {"jobs/shop/x", ",'spec':{}", CONDITION("SuccessCriteriaMet"), "x had finished, and returns suspended"},
         {"jobs/shop/x", ",'spec':{}", CONDITION("Failed"), "'suspend':true"},
         {"jobs/shop/x", ",'spec':{}", ",'status':{'succeeded':2}", "'suspend':true"},
         {"jobs/shop/x", ",'spec':{}", NULL, "'suspend':true"},
@@ -130,6 +131,14 @@ static void test_finished_work_does_not_run_again(void **state)
         {"pods/shop/x", POD("Running"), NULL, "order:.\nx may have finished"},
         {"pods/shop/x", POD("Running"), POD("Running"), "'spec':{'restartPolicy':'Never'}"},
         {"a.io/runs/shop/x", "", ",'status':{'finishedAt':'t'}", "pass --resource runs.a.io/x --namespace shop"},
+        {"a.io/dbs/shop/x", ",'status':{'state':'succeeded'}", NULL, "order:.\nx may be a finished request"},
+        {"a.io/dbs/shop/x", "", CONDITION("Complete"), "order:."},
+        {"a.io/dbs/shop/x", CONDITION("Ready"), NULL, "order: x."},
+        {"a.io/as/shop/x", ",'kind':'PerconaXtraDBClusterRestore'", NULL, "order:."},
+        {"a.io/as/shop/x", ",'kind':'VolumeSnapshot','status':{'content':'c1'}", NULL, "status was {'content':'c1'}."},
+        {"a.io/as/shop/x", ",'kind':'ScheduledBackup'", NULL, "order: x."},
+        {"a.io/as/shop/x", ",'kind':'BackupSchedule'", NULL, "order: x."},
+        {"a.io/as/shop/x", ",'kind':'RequestAuthentication'", NULL, "order: x."},
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -146,6 +155,79 @@ static void test_finished_work_does_not_run_again(void **state)
     decide();
     expect(true, "running could overlap");
     expect(true, "uncounted had completed some");
+}
+
+static void test_what_belongs_to_a_pod_or_a_request_stays_out_unless_it_is_data(void **state)
+{
+    (void)state;
+    start("namespaces", "shop");
+    add("a.io/endpoints/shop/endpoint", ",'ownerReferences':[{'uid':'pod'}]", "");
+    add("jobs/shop/job", OWNER("restore"), ",'spec':{}");
+    add("secrets/shop/secret", OWNER("restore"), "");
+    add("a.io/restores/shop/restore", "", ",'kind':'Restore'");
+    add("pods/shop/pod", OWNER("rs"), "");
+    add("cronjobs/shop/cron", "", "");
+    add("jobs/shop/past", ",'ownerReferences':[{'uid':'cron','kind':'CronJob','controller':true}]",
+        CONDITION("Complete"));
+    decide();
+    expect(true, "order: secret cron.");
+}
+
+static void test_an_object_is_created_without_its_managers_and_gets_them_back(void **state)
+{
+    (void)state;
+    start("namespaces", "shop");
+    add("secrets/shop/s",
+        ",'managedFields':[{'manager':'m'}],'annotations':{'kubectl.kubernetes.io/last-applied-configuration':'a'}",
+        ",'data':{}");
+    set_live(add("configmaps/shop/unfinished", "", ""), "new", ",'managedFields':[{'manager':'kedge-undelete'}]", "");
+    set_live(add("configmaps/shop/theirs", "", ""), "new", ",'managedFields':[{'manager':'m'}]", "");
+    decide();
+    expect(true, "\n{'metadata':{'annotations':{}},'data':{}}\n");
+    expect(true, "! is_ours 1 || { amend 1 "
+                 "'{'metadata':{'annotations':{'kubectl.kubernetes.io/last-applied-configuration':'a'}}}' && amend 1");
+    expect(true, "'managedFields':[{'manager':'m'}]}}'; }");
+    expect(true, "amend 2 '{'metadata':{'annotations':{'kedge-undelete':null},'managedFields':[{}]}}'");
+    expect(false, "amend 3");
+}
+
+static void test_only_users_and_generators_wait_for_data(void **state)
+{
+    (void)state;
+    start("namespaces", "shop");
+    add("secrets/shop/web", "", "");
+    add("persistentvolumeclaims/shop/my-data-my-db-0", "", "");
+    add("deployments/shop/user", "", ",'spec':{'env':[{'secretKeyRef':{'name':'web'}}]}");
+    add("deployments/shop/namesake", "", ",'spec':{'containers':[{'name':'web'}],'configMap':{'name':'web'}}");
+    add("statefulsets/shop/my-db", OWNER("pg"), ",'spec':{'volumeClaimTemplates':[{'metadata':{'name':'my-data'}}]}");
+    add("a.io/dbs/shop/pg", "", "");
+    decide();
+    expect(true, "/user ' same_data:1' ");
+    expect(true, "/namesake '' ");
+    expect(true, "/my-db ' same_data:2 create_one:2' ");
+    expect(true, "/pg ' same_data:2 create_one:2' ");
+}
+
+static void test_objects_return_in_a_version_that_is_served(void **state)
+{
+    (void)state;
+    start("namespaces", "shop");
+    add("ingress/shop/i", "",
+        ",'apiVersion':'networking.k8s.io/v1beta1','spec':{'backend':{'serviceName':'s','servicePort':80}}");
+    add("poddisruptionbudgets/shop/b", "", ",'apiVersion':'policy/v1beta1','kind':'Budget','spec':{'selector':{}}");
+    add("a.io/dbs/shop/plain", "", ",'apiVersion':'a.io/v1'");
+    add("a.io/hooks/shop/hooked", "", ",'apiVersion':'a.io/v1'");
+#define VERSIONS ",'spec':{'group':'a.io','versions':[{'name':'v1'},{'name':'v2','served':true}]"
+    add(RESOURCE_CRDS "/dbs.a.io", "", VERSIONS ",'preserveUnknownFields':true}");
+    add(RESOURCE_CRDS "/hooks.a.io", "", VERSIONS ",'conversion':{'strategy':'Webhook'}}");
+    decide();
+    expect(true, "'networking.k8s.io/v1','spec':{'defaultBackend':{'service':{'port':{'number':80},'name':'s'}}}");
+    expect(true, "'' Budget <<'END'\n{'metadata':{},'apiVersion':'policy/v1beta1','kind':'Budget','spec':{}}");
+    expect(true, " a.io/v2//shop/plain ");
+    expect(true, " a.io/v1//shop/hooked ");
+    expect(true, "hooked has a version that its CRD no longer serves");
+    expect(true, "{'openAPIV3Schema':{'type':'object','x-kubernetes-preserve-unknown-fields':true}}");
+    expect(false, "preserveUnknownFields");
 }
 
 static void test_a_job_is_judged_by_the_end_of_its_pods(void **state)
@@ -197,7 +279,7 @@ static void test_a_claim_gets_its_own_volume_or_none(void **state)
         decide();
         expect(true, cases[i].wanted);
         expect(true, "'annotations':{}},'spec':{'volumeName':'v'}");
-        expect(cases[i].patched, "kubectl patch");
+        expect(cases[i].patched, "kubectl patch persistentvolumes/");
     }
 }
 
@@ -276,6 +358,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_state_precedes_its_owners_and_only_lossless_objects_are_skipped),
         cmocka_unit_test(test_finished_work_does_not_run_again),
+        cmocka_unit_test(test_what_belongs_to_a_pod_or_a_request_stays_out_unless_it_is_data),
+        cmocka_unit_test(test_an_object_is_created_without_its_managers_and_gets_them_back),
+        cmocka_unit_test(test_only_users_and_generators_wait_for_data),
+        cmocka_unit_test(test_objects_return_in_a_version_that_is_served),
         cmocka_unit_test(test_a_job_is_judged_by_the_end_of_its_pods),
         cmocka_unit_test(test_a_claim_gets_its_own_volume_or_none),
         cmocka_unit_test(test_what_was_created_since_stays_and_is_named),
