@@ -99,6 +99,30 @@ def test_nothing_generates_a_refused_secret_or_claim_anew(folder):
                 site.plane.get("/apis/example.com/v1/namespaces/shop/databases/pg")["metadata"]["uid"])
 
 
+def test_an_interrupted_script_leaves_later_changes_and_namesakes_alone(folder):
+    def apply(how, **labels):
+        service = thing("v1", "Service", how, {"labels": labels}, spec={"ports": [{"port": 80}]})
+        site.shell(f"kubectl -n shop apply --server-side={how == 'server'} -f -", json.dumps(service))
+
+    site = Site(folder)
+    site.shell("kubectl create namespace shop; kubectl -n shop create role view --verb=get --resource=pods\n"
+               "kubectl -n shop create role 'view all' --verb=get --resource=pods")
+    for how in "client", "server":
+        apply(how, a="1")
+    site.shell(f"kubectl delete namespace shop; {UNDELETE} --namespace shop --script >restore.sh\n"
+               "kubectl create namespace shop; kubectl -n shop create role view --verb=list --resource=pods --field-manager=theirs")
+    site.shell("""{ echo 'kubectl() { [ $1 != patch ] || kill -9 $$; [ $1 = patch ] || command kubectl "$@"; }'; cat restore.sh; } >cut.sh
+               ! sh cut.sh""")
+    for how in "client", "server":
+        apply(how, a="1", later="1")
+    site.shell("sh restore.sh")
+    for how in "client", "server":
+        apply(how, a="2")
+    check_equal("the labels", [service["metadata"]["labels"] for service in site.items("shop", "services")], [{"a": "2"}] * 2)
+    roles = site.items("shop", "roles", "apis/rbac.authorization.k8s.io/v1")
+    check_equal("the managers", [[m["manager"] for m in role["metadata"]["managedFields"]] for role in roles], [["theirs"], ["kubectl-create"]])
+
+
 def test_a_crd_has_dropped_a_field_and_a_version(folder):
     def version(name, served, *fields):
         spec = {"type": "object", "properties": {field: {"type": "integer"} for field in fields}}

@@ -2,7 +2,9 @@
 # Each object has a number. A task is a function that takes one, and can be repeated.
 manager=kedge-undelete
 failures= # as TASK:NUMBER
-created=
+newline='
+'
+created=$newline # a name can have spaces
 retrying=
 waits=0
 trap 'unanswered=1' USR1
@@ -40,7 +42,7 @@ is_blocked() {
 
 is_created() {
     load "$1"
-    case "$created " in *" $key "*) ;; *) false ;; esac
+    case $created in *"$newline$key$newline"*) ;; *) false ;; esac
 }
 
 # Whether this script or an earlier one has created the object, and has not yet given it back to its managers.
@@ -56,6 +58,20 @@ amend() {
         --field-manager="$manager" ${3-} || [ -z "$(field "$name" --namespace="$namespace" -o name)" ]
 }
 
+# Whether a deployment has applied the object since an earlier run. Its records are newer, so this removes only our own.
+yields() {
+    ! is_created "$1" || return
+    # shellcheck disable=SC2016
+    records=$(field "$name" --namespace="$namespace" --show-managed-fields -o 'go-template={{range $i, $m := .metadata.managedFields}}
+        {{- if eq .manager "'$manager'"}}ours={{$i}}{{else if not .subresource}}{{.operation}} {{.fieldsV1}}{{end}}{{println}}{{end}}')
+    printf '%s\n' "$records" | grep -qE '^Apply |last-applied-configuration' || return
+    for index in $(printf '%s\n' "$records" | sed -n 's/^ours=//p' | sort -rn); do
+        path=/metadata/managedFields/$index
+        kubectl patch "$name" --namespace="$namespace" --type=json \
+            -p '[{"op":"test","path":"'$path'/manager","value":"'$manager'"},{"op":"remove","path":"'$path'"}]' || unanswered=1
+    done
+}
+
 # Creates the objects on standard input, and never changes an existing one. The argument says what an unknown field means.
 send() {
     kubectl create -f - --validate="$1" --field-manager="$manager" -o \
@@ -63,12 +79,8 @@ send() {
 }
 
 note_created() {
-    set -f
-    for line in $1; do
-        echo "$line created"
-        created="$created $line"
-    done
-    set +f
+    [ -z "$1" ] || printf '%s\n' "$1" | sed 's/$/ created/'
+    created=$created$1$newline
 }
 
 all_exist() {

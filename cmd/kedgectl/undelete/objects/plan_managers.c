@@ -2,6 +2,7 @@
  * annotation of kubectl apply. The next deployment would then conflict, or delete what its manifest does not have. So an
  * object is created without both, and a script patches them back. */
 #include "cmd/kedgectl/undelete/objects/plan_impl.h"
+#include <ctype.h>
 
 #define LAST_APPLIED "kubectl.kubernetes.io/last-applied-configuration"
 
@@ -63,7 +64,15 @@ static void add_patches(struct plan *p, struct plan_object *o, const struct json
         json_tree_set(p->arena, json_tree_at(patch, "metadata.annotations"), LAST_APPLIED, last_applied);
         command = arena_printf(p->arena, "%s && %s", plan_amend(p, o, patch), command);
     }
-    plan_step_if_ours(p, o, STAGE_MANAGERS, command);
+    plan_step_if_ours(p, o, STAGE_MANAGERS, arena_printf(p->arena, "yields %zu || { %s; }", o->number, command));
+    for (size_t i = 0; i < o->id.name.len; i++) {
+        if (iscntrl(o->id.name.data[i])) {
+            PLAN_WARN(
+                p, o,
+                "has a control character in its name, so the script cannot restore its owners and field managers");
+            break;
+        }
+    }
 }
 
 void plan_managers(struct plan *p, struct plan_object *o)

@@ -14,10 +14,12 @@ static const char *const actions[] = {"Action",   "Backup",     "Clone",     "Ex
 /* Any word of a kind that repeats an action, and is no request itself. */
 static const char *const repeaters[] = {"Cron", "Recurring", "Scaled", "Scheduled", NULL};
 /* A phase, a state, or the type of a condition. */
-static const char *const ends[] = {"Complete", "Completed", "Done",       "Failed",
-                                   "Finished", "Succeeded", "Successful", NULL};
-static const char *const end_fields[] = {"completed", "completedAt", "completionTime", "completionTimestamp",
-                                         "endTime",   "finishedAt",  "finishTime",     NULL};
+static const char *const ends[] = {
+    "Aborted",          "Canceled", "Cancelled",       "Complete",  "Completed",  "Done", "Failed",
+    "FailedValidation", "Finished", "PartiallyFailed", "Succeeded", "Successful", NULL};
+static const char *const end_fields[] = {"completed",           "completedAt", "completionTime",
+                                         "completionTimestamp", "endTime",     "finishedAt",
+                                         "finishTime",          "succeeded",   NULL};
 
 static bool is_among(struct bytes word, const char *const *words)
 {

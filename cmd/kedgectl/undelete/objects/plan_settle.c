@@ -141,6 +141,11 @@ static void decide(struct plan *p, struct plan_object *o)
         if (!o->untouched) {
             check_replacement(p, o);
         }
+        /* An interrupted script may not have given a finished Job its status yet. */
+        if (p->script && resource_is(o->id, "jobs") && plan_is_unfinished(o) && o->past != NULL &&
+            json_tree_is(o->live, "spec.suspend", "true")) {
+            plan_job(p, o);
+        }
         return;
     }
     /* What belongs to a Pod or a request goes with it, unless it holds data. */

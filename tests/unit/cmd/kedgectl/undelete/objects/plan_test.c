@@ -182,9 +182,14 @@ static void test_an_object_is_created_without_its_managers_and_gets_them_back(vo
         ",'data':{}");
     set_live(add("configmaps/shop/unfinished", "", ""), "new", ",'managedFields':[{'manager':'kedge-undelete'}]", "");
     set_live(add("configmaps/shop/theirs", "", ""), "new", ",'managedFields':[{'manager':'m'}]", "");
+    set_live(add("jobs/shop/job", "", ",'spec':{}" CONDITION("Complete")), "new",
+             ",'managedFields':[{'manager':'kedge-undelete'}]", ",'spec':{'suspend':true}");
+    add("roles/shop/a\\tb", "", "")->id.name = bytes_str("a\tb");
     decide();
+    expect(true, "--subresource=status && amend 4");
+    expect(true, "has a control character");
     expect(true, "\n{'metadata':{'annotations':{}},'data':{}}\n");
-    expect(true, "! is_ours 1 || { amend 1 "
+    expect(true, "! is_ours 1 || { yields 1 || { amend 1 "
                  "'{'metadata':{'annotations':{'kubectl.kubernetes.io/last-applied-configuration':'a'}}}' && amend 1");
     expect(true, "'managedFields':[{'manager':'m'}]}}'; }");
     expect(true, "amend 2 '{'metadata':{'annotations':{'kedge-undelete':null},'managedFields':[{}]}}'");
