@@ -120,7 +120,8 @@ static struct takeover_facts draw(void)
 static bool wrote_before(const struct takeover_party *writer, const struct takeover_party *restore)
 {
     const Kedgepb__Standing *write = writer->description->standing, *command = restore->description->standing;
-    return write->has_write_age && command->has_command_age && write->write_age_ms >= 0 && command->command_age_ms >= 0 &&
+    return write->has_write_age && command->has_command_age && write->write_age_ms >= 0 &&
+           command->command_age_ms >= 0 &&
            writer->until_ms - write->write_age_ms < restore->from_ms - command->command_age_ms;
 }
 

@@ -126,20 +126,47 @@ static void draw(struct sample *s)
     f->reverifying = one_in(s, 2);
 }
 
+struct rule {
+    bool broken;
+    const char *text;
+};
+
+static const char *first_broken(const struct rule *rules, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (rules[i].broken) {
+            return rules[i].text;
+        }
+    }
+    return NULL;
+}
+
+static const char *broken_rule_of_joining(const struct start_facts *f, struct start_decision d)
+{
+    const bool gives_up_data = d.action == START_JOIN && f->files.damage != START_EMPTY;
+    const bool as_learner = f->survey.awaited && f->survey.quorum;
+    const bool for_restore = f->takeover.outcome == TAKEOVER_JOIN && f->survey.expected;
+    const bool is_warned = (f->files.marks & REPAIR_MARK_WARNED) != 0;
+    const struct rule rules[] = {
+        {gives_up_data && !as_learner && !for_restore, "data is given up only for a confirmed learner or a restore"},
+        {gives_up_data && for_restore && !f->survey.quorum && !f->place_is_free,
+         "a member takes a restore's place only if no other directory can have used it"},
+        {gives_up_data && !for_restore && f->own_writes && f->files.has_wal && !is_warned,
+         "a learner that may be older than a member's own writes is no decision to drop them"},
+        {gives_up_data && start_forces(f->settings, f->files.marks), "--force-new-cluster gives up no data"},
+        {d.action == START_JOIN && !f->checked, "a member joins only a cluster that it has checked"},
+    };
+    return first_broken(rules, sizeof rules / sizeof rules[0]);
+}
+
 /* The rule that the decision breaks, or NULL. */
 static const char *broken_rule(const struct start_facts *f, struct start_decision d)
 {
     const enum start_damage damage = f->files.damage;
     const bool rebuilds = d.action >= START_REBASE && d.action <= START_USE_SPARE;
     const bool gives_up_data = d.action == START_JOIN && damage != START_EMPTY;
-    const bool as_learner = f->survey.awaited && f->survey.quorum;
-    const bool for_restore = f->takeover.outcome == TAKEOVER_JOIN && f->survey.expected;
-    const bool is_warned = (f->files.marks & REPAIR_MARK_WARNED) != 0;
     const enum takeover_outcome outcome = f->takeover.outcome;
-    const struct {
-        bool broken;
-        const char *rule;
-    } rules[] = {
+    const struct rule rules[] = {
         {(d.action == START_RESUME || d.action == START_FORCE) && damage != START_INTACT && damage != START_OUTCAST,
          "a member runs only on intact files"},
         {rebuilds && damage >= START_WAL_END, "a member that may have forgotten a promise does not keep its ID"},
@@ -151,13 +178,6 @@ static const char *broken_rule(const struct start_facts *f, struct start_decisio
          "no help comes from another history"},
         {d.action == START_ASK_REPLACEMENT && f->files.has_keys && f->files.history == 0 && f->survey.history != 0,
          "an unknown history is no reason to give up data"},
-        {gives_up_data && !as_learner && !for_restore, "data is given up only for a confirmed learner or a restore"},
-        {gives_up_data && for_restore && !f->survey.quorum && !f->place_is_free,
-         "a member takes a restore's place only if no other directory can have used it"},
-        {gives_up_data && !for_restore && f->own_writes && f->files.has_wal && !is_warned,
-         "a learner that may be older than a member's own writes is no decision to drop them"},
-        {gives_up_data && start_forces(f->settings, f->files.marks), "--force-new-cluster gives up no data"},
-        {d.action == START_JOIN && !f->checked, "a member joins only a cluster that it has checked"},
         {d.action == START_DISCARD_BOOTSTRAP && (!f->files.unused || f->files.has_keys),
          "only a bootstrap that nothing has used is discarded"},
         {f->files.mixup != START_NO_MIXUP && d.action != START_REFUSE, "files that are mixed up are never repaired"},
@@ -189,12 +209,8 @@ static const char *broken_rule(const struct start_facts *f, struct start_decisio
         {d.action == START_REFUSE && (d.advice == 0 || d.reason == START_NO_REASON),
          "a refusal says why, and what to do"},
     };
-    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
-        if (rules[i].broken) {
-            return rules[i].rule;
-        }
-    }
-    return NULL;
+    const char *broken = first_broken(rules, sizeof rules / sizeof rules[0]);
+    return broken != NULL ? broken : broken_rule_of_joining(f, d);
 }
 
 static void test_no_decision_breaks_a_rule(void **state)
