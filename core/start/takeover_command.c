@@ -59,16 +59,6 @@ static void choose_members(struct takeover_site *site, struct arena *arena)
     site->members = members;
 }
 
-static bool is_learner(const struct survey_reply *reply)
-{
-    for (size_t i = 0; i < reply->member_count; i++) {
-        if (reply->members[i].id == reply->status.member_id) {
-            return reply->members[i].learner;
-        }
-    }
-    return false;
-}
-
 /* A learner never campaigns, so it keeps naming a leader that is long gone. */
 static bool has_leader(const struct survey_reply *reply)
 {
@@ -76,7 +66,9 @@ static bool has_leader(const struct survey_reply *reply)
     if (description != NULL && description->standing != NULL) {
         return description->standing->has_quorum;
     }
-    return reply->status.leader != 0 && !is_learner(reply);
+    const struct kv_member *sender =
+        survey_find(reply->members, reply->member_count, reply->status.member_id, &(struct url_list){0});
+    return reply->status.leader != 0 && (sender == NULL || !sender->learner);
 }
 
 void takeover_site_combine(struct takeover_site *site, struct arena *arena)

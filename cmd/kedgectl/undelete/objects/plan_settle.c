@@ -149,8 +149,9 @@ static void decide(struct plan *p, struct plan_object *o)
         return;
     }
     /* What belongs to a Pod or a request goes with it, unless it holds data. */
-    if (o->stage != STAGE_STATE && !plan_is_named(p, o->id) && plan_outcome_of_owners(p, o) != PLAN_CREATE) {
-        o->outcome = plan_outcome_of_owners(p, o);
+    const enum plan_outcome of_owners = plan_outcome_of_owners(p, o);
+    if (o->stage != STAGE_STATE && !plan_is_named(p, o->id) && of_owners != PLAN_CREATE) {
+        o->outcome = of_owners;
         return;
     }
     if (o->error != NULL) {
