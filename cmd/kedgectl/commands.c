@@ -265,7 +265,7 @@ static const char undelete_about[] =
     "With --namespace or --resource, it takes no key. It prints deleted Kubernetes objects for kubectl:\n"
     "\n"
     "    kedgectl undelete --namespace shop --script >restore.sh\n"
-    "    kedgectl undelete --resource deployment/web | kubectl create -f -\n"
+    "    kedgectl undelete --resource deployment/web --script | sh\n"
     "\n"
     "The output includes Secrets. It leaves out finished work, and what a controller creates again without loss.\n"
     "An object with a field that kedge does not know is printed only with --allow-incomplete, without that field.";
