@@ -20,14 +20,14 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
 
 enum core_conflict_flag {
     CORE_CONFLICT_NEW = 1,
-    CORE_CONFLICT_WARNED = 2,    /* see REPAIR_MARK_WARNED */
-    CORE_CONFLICT_OVERTAKEN = 4, /* see REPAIR_MARK_OVERTAKEN */
+    CORE_CONFLICT_WARNED = 2,    /* see MEMBER_WAS_WARNED */
+    CORE_CONFLICT_OVERTAKEN = 4, /* see MEMBER_WAS_OVERTAKEN */
     CORE_CONFLICT_RESTART = 8,   /* the member must restart before its next turn, and repeat its start decision */
-    CORE_CONFLICT_UNWARNED = 16, /* REPAIR_MARK_WARNED no longer holds */
+    CORE_CONFLICT_UNWARNED = 16, /* MEMBER_WAS_WARNED no longer holds */
 };
 
 struct core_conflict {
-    unsigned flags; /* for repair_note_conflict */
+    unsigned flags; /* for marks_note_conflict */
     struct takeover_verdict verdict;
 };
 
@@ -42,7 +42,7 @@ struct core_conflict core_history_conflict(struct core *core, const Kedgepb__His
 /* Whether a member of another history is told that it was removed, which stops it. A restore never does that. A recovery
  * first needs that member's description from core_history_conflict, unless its history is unknown (0). */
 bool core_stops_other_history(const struct core *core, uint64_t id, uint64_t history);
-/* `other` has told this member that it was removed. True: the host sets REPAIR_MARK_DISMISSED, and restarts it. */
+/* `other` has told this member that it was removed. True: the host sets MEMBER_WAS_DISMISSED, and restarts it. */
 bool core_is_dismissed_by(const struct core *core, const Kedgepb__History *other, struct arena *arena);
 /* Whether a restore holds this place for a member that has not started in it yet. */
 bool core_expects(const struct core *core, uint64_t id);

@@ -83,9 +83,6 @@ static struct core_config core_settings(struct member *member, bool have_log)
         .lineage_seed = random_entropy(),
         .self_heal = config->self_heal,
         .takeover = member->takeover,
-        .promote_self = (member->marks & REPAIR_MARK_PROMOTE) != 0,
-        .hash_rebuilt = (member->marks & REPAIR_MARK_REBUILT) != 0,
-        .backend_replayed = (member->marks & REPAIR_MARK_REPLAYED) != 0,
         .has_leader_priority = true,
         .leader_priority = (unsigned)config->leader_priority,
         .name = config->name,
@@ -96,11 +93,8 @@ static struct core_config core_settings(struct member *member, bool have_log)
 
 static void on_repair(void *arg, enum core_repair_outcome outcome)
 {
-    const struct member *member = arg;
-    if (outcome != CORE_REPAIR_HASH_DIFFERS_AGAIN) {
-        /* If clearing fails, the next run merely repeats the check, with the same outcome. */
-        (void)repair_marks_clear(member->repairs, repair_marks_settled_by(outcome));
-    }
+    struct member *member = arg;
+    marks_note_repair(member->repairs, &member->marks, outcome);
 }
 
 static void make_core(struct member *member, bool have_log)
@@ -110,6 +104,7 @@ static void make_core(struct member *member, bool have_log)
         .wal = member->wal,
         .log = &member->contents,
         .kv = member->kv,
+        .marks = member->marks,
         .env = &member->engine.env,
         .now_ms = clock_monotonic_ns() / 1000000,
         .wall_ms = member_wall_ms(),

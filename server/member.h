@@ -4,11 +4,10 @@
 #ifndef SERVER_MEMBER_H
 #define SERVER_MEMBER_H
 
+#include "core/member/marks.h"
 #include "kv/watch/watch.h"
 #include "server/config/config.h"
 #include "server/storage/engine.h"
-
-struct repair_log;
 
 struct member {
     struct config *config;
@@ -18,6 +17,7 @@ struct member {
     const char *backend_path;  /* the live database: db_path, except with --etcd-readable */
     uint64_t id, cluster_id;
     const struct repair_log *repairs;
+    struct marks marks; /* as the start left them */
     struct engine engine;
     struct generation_config generation;
     struct kv_rows *rows; /* held from opening the backend until kv is opened */
@@ -36,7 +36,6 @@ struct member {
     struct wal *wal;
     struct backend *backend;
     struct wal_contents contents;
-    unsigned marks; /* enum repair_mark */
     struct takeover_state takeover;
 };
 

@@ -18,7 +18,7 @@
 /* Any thread that reads the database may find it corrupt. */
 static void on_backend_fault(const char *text)
 {
-    repair_restart(REPAIR_DATABASE, text);
+    repair_restart(CORE_DAMAGE_DATABASE, text);
     log_fatal("the database is corrupt or unreadable", log_str("error", text));
 }
 

@@ -195,7 +195,7 @@ static void removed(void *owner)
     struct serving *serving = owner;
     log_warn("this member was removed from the cluster; stopping", log_hex("local-member-id", serving->member.id));
     serving->removed_ms = loop_now_ms(&serving->loop);
-    host_note_removal(&serving->member);
+    marks_note_removal(serving->member.repairs, serving->member.config->self_heal);
     serving->removal.fire = removal_due;
     loop_timer_set(&serving->loop, &serving->removal, loop_now_ms(&serving->loop) + REMOVED_STOP_MS);
 }

@@ -135,18 +135,15 @@ static void damaged(struct core_env *env, enum core_damage damage, const char *r
 {
     struct machine *m = machine_of_env(env);
     if (m->exit == EXIT_NONE && !m->dying) {
-        enum repair_kind kind;
-        if (repair_log_classify(&m->repairs, damage, &kind) == 0) {
-            (void)repair_log_need(&m->repairs, kind, m->id, machine_wall_ms(m), reason);
-        }
+        (void)marks_note_damage(&m->repairs, damage, m->id, machine_wall_ms(m), reason);
         machine_exit_for(m, damage == CORE_DAMAGE_DATABASE ? EXIT_CORRUPT : EXIT_FOR_REPAIR, reason);
     }
 }
 
 void machine_note_removal(struct machine *m)
 {
-    if (m->network->settings.self_heal != SELF_HEAL_OFF && !m->dying) {
-        (void)repair_marks_set(&m->repairs, REPAIR_MARK_REMOVED);
+    if (!m->dying) {
+        marks_note_removal(&m->repairs, m->network->settings.self_heal);
     }
     machine_exit_for(m, EXIT_REMOVED, "it was removed from the cluster");
 }
@@ -169,7 +166,7 @@ static void healed(void *arg, enum core_repair_outcome outcome)
     if (outcome == CORE_REPAIR_HASH_DIFFERS_AGAIN) {
         machine_exit_for(m, EXIT_DIFFERS, "its hash differs again after a rebuild");
     } else if (!m->dying) {
-        (void)repair_marks_clear(&m->repairs, repair_marks_settled_by(outcome));
+        marks_note_repair(&m->repairs, &(struct marks){0}, outcome);
     }
 }
 
@@ -248,7 +245,6 @@ static struct core_config core_settings(const struct machine *m, const struct st
 {
     static const char *const urls[] = {"http://client.test:2379"};
     const struct network_settings *settings = &m->network->settings;
-    const unsigned marks = start->facts.files.marks;
     return (struct core_config){.member_id = m->id,
                                 .cluster_id = m->cluster_id,
                                 .heartbeat_ms = settings->heartbeat_ms,
@@ -259,9 +255,6 @@ static struct core_config core_settings(const struct machine *m, const struct st
                                 .lineage_seed = random_next(m->network->random),
                                 .self_heal = settings->self_heal,
                                 .takeover = start->facts.files.takeover,
-                                .promote_self = (marks & REPAIR_MARK_PROMOTE) != 0,
-                                .hash_rebuilt = (marks & REPAIR_MARK_REBUILT) != 0,
-                                .backend_replayed = (marks & REPAIR_MARK_REPLAYED) != 0,
                                 .name = m->network->members[m->slot].name,
                                 .client_urls = urls,
                                 .client_url_count = 1};
@@ -273,6 +266,7 @@ static void assemble_core(struct machine *m, const struct start *start)
     char *reason = NULL;
     struct assembly assembly = {.wal = start->wal,
                                 .log = &start->contents,
+                                .marks = start->facts.files.marks,
                                 .kv = start->kv,
                                 .env = &m->env,
                                 .now_ms = machine_now_ms(m),

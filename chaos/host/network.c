@@ -109,7 +109,7 @@ static void report_conflict(struct machine *m, struct machine *other)
                      conflict.verdict.objection != OBJECTION_NONE ? ": " : "",
                      conflict.verdict.objection != OBJECTION_NONE ? takeover_explain(&conflict.verdict, &arena) : "");
     }
-    if (repair_note_conflict(&m->repairs, conflict.flags, m->network->settings.self_heal != SELF_HEAL_OFF)) {
+    if (marks_note_conflict(&m->repairs, conflict.flags, m->network->settings.self_heal)) {
         machine_exit_for(m, EXIT_CONFLICT, is_overtaken ? "its restore is overtaken" : "it may join another cluster");
     }
     if (is_overtaken) {
@@ -126,7 +126,7 @@ static void note_dismissal(struct machine *m, struct machine *other)
 {
     struct arena arena = {0};
     if (m->exit == EXIT_NONE && core_is_dismissed_by(m->core, core_history_describe(other->core, &arena), &arena) &&
-        repair_marks_set(&m->repairs, REPAIR_MARK_DISMISSED) == 0) {
+        marks_note(&m->repairs, NULL, ON_DISMISSAL) == 0) {
         machine_exit_for(m, EXIT_CONFLICT, "a recovery has dismissed it");
         CALL_HOOK(m, dismissed, m);
     }

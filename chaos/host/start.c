@@ -266,7 +266,7 @@ static void record_verdict(struct machine *m, enum start_result result)
         (struct machine_verdict){.result = result,
                                  .decision = start->decision,
                                  .foreign = survey->foreign || start_is_about_restore(start->decision.reason) ||
-                                            (start->facts.files.marks & REPAIR_MARK_DIVERGED) != 0 ||
+                                            marks_say(start->facts.files.marks, MEMBER_HAS_DIVERGED) ||
                                             start->decision.reason == START_UNPROVEN_CLUSTER ||
                                             (start->decision.advice & ADVICE_FORCE_HERE) != 0,
                                  .only_copy = start_has_only_intact_copy(&start->facts),

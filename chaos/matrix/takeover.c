@@ -85,7 +85,7 @@ static void site_open(struct site *site, struct member *m)
         read_database(site, volume->backend);
     }
     read_wal(site, &site->settings.wal);
-    (void)repair_marks_read(&site->settings.log, &site->found.marks);
+    (void)marks_read(&site->settings.log, &site->found.marks);
     (void)takeover_file_read(site->settings.wal.fs, HOST_SNAP_DIR, 0, &site->found.earlier);
     memory_fs_quiet(volume->disk, false);
     ask_peers(site);

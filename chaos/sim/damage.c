@@ -32,7 +32,8 @@ static bool member_whole(struct sim_member *m)
     }
     const struct raft_conf_state *conf = raft_conf(m->raft);
     return raft_status(m->raft).voter && conf->voters.count == m->sim->config.members && conf->learners.count == 0 &&
-           m->repair.marks == 0 && sim_check_current(m) && !sim_damage_has_row(m);
+           !marks_say(m->repair.marks, MEMBER_PROMOTES_SELF | MEMBER_IS_UNVERIFIED | MEMBER_REPLAYED) &&
+           sim_check_current(m) && !sim_damage_has_row(m);
 }
 
 static bool whole(struct sim *s)

@@ -60,7 +60,7 @@ struct sim_repair {
     enum start_result result; /* of the last attempt */
     enum start_damage damage; /* the worst that it found */
     bool peer_answered;       /* a peer has told this process that the member has run before */
-    unsigned marks;           /* for this run's core */
+    struct marks marks;       /* as the start left them */
     struct kv *fetched;       /* built, and not placed yet */
     struct sim_snapshot *download;
     struct raft_position downloaded; /* index 0: nothing has arrived */

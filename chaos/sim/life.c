@@ -192,9 +192,6 @@ static struct core_config core_settings(struct sim_member *m)
         .corrupt_check_ms = 1500,
         .compact_hash_check_ms = 700,
         .self_heal = m->sim->episodes.mode,
-        .promote_self = (m->repair.marks & REPAIR_MARK_PROMOTE) != 0,
-        .backend_replayed = (m->repair.marks & REPAIR_MARK_REPLAYED) != 0,
-        .hash_rebuilt = (m->repair.marks & REPAIR_MARK_REBUILT) != 0,
         .name = m->self.name,
         .client_urls = urls,
         .client_url_count = 1,
@@ -207,6 +204,7 @@ static bool make_core(struct sim_member *m)
     struct assembly assembly = {.wal = m->wal,
                                 .log = &m->contents,
                                 .kv = m->kv,
+                                .marks = m->repair.marks,
                                 .env = &m->env,
                                 .now_ms = sim_member_clock(m),
                                 .wall_ms = sim_member_wall(m)};

@@ -298,7 +298,7 @@ bool sim_repair_start(struct sim_member *m)
     }
     m->sim->episodes.milestone |= r->start.joined;
     m->commits_reported = backend_memory_commits(m->backend);
-    r->marks = r->start.facts.files.marks & (REPAIR_MARK_PROMOTE | REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED);
+    r->marks = r->start.facts.files.marks;
     m->wal = r->start.wal;
     m->contents = r->start.contents;
     r->start.wal = NULL;
@@ -309,8 +309,10 @@ bool sim_repair_start(struct sim_member *m)
 
 /* --- a running member --------------------------------------------------------------------------------------------- */
 
-static void restart(struct sim_member *m, enum repair_kind kind, const char *reason)
+void sim_repair_damaged(struct core_env *env, enum core_damage damage, const char *reason)
 {
+    struct sim_member *m = container_of(env, struct sim_member, env);
+    const enum repair_kind kind = marks_repair_for(damage);
     const struct repair_log log = sim_repair_log(m);
     if (m->dying || m->crashed) {
         return;
@@ -319,28 +321,17 @@ static void restart(struct sim_member *m, enum repair_kind kind, const char *rea
         sim_fail(m->sim, "member %u finds damage where there is none: %s", m->slot, reason);
     }
     sim_trace(m->sim, reason, m->slot, kind);
-    bool marked = repair_log_need(&log, kind, m->id, sim_member_wall(m), reason) == 0 && kind != REPAIR_WAL;
+    bool marked = marks_note_damage(&log, damage, m->id, sim_member_wall(m), reason) == 0 && kind != REPAIR_WAL;
     sim_damage_count(m, SIM_REPAIR_RESTART);
     sim_check_liveness_cancel(m->sim);
     m->sim->episodes.milestone |= marked;
     m->crashed = true;
 }
 
-void sim_repair_damaged(struct core_env *env, enum core_damage damage, const char *reason)
-{
-    struct sim_member *m = container_of(env, struct sim_member, env);
-    const struct repair_log log = sim_repair_log(m);
-    enum repair_kind kind;
-    if (repair_log_classify(&log, damage, &kind) != 0) {
-        kind = REPAIR_WAL; /* restarts without a mark */
-    }
-    restart(m, kind, reason);
-}
-
 void sim_repair_removed(struct sim_member *m)
 {
     const struct repair_log log = sim_repair_log(m);
-    (void)repair_marks_set(&log, REPAIR_MARK_REMOVED);
+    marks_note_removal(&log, m->sim->episodes.mode);
     m->crashed = true;
 }
 
@@ -348,11 +339,10 @@ static void healed(void *arg, enum core_repair_outcome outcome)
 {
     struct sim_member *m = arg;
     const struct repair_log log = sim_repair_log(m);
-    unsigned mark = repair_marks_settled_by(outcome);
     if (outcome == CORE_REPAIR_HASH_DIFFERS_AGAIN) {
         sim_fail(m->sim, "the hash of member %u differs again after a rebuild", m->slot);
-    } else if (!m->dying && repair_marks_clear(&log, mark) == 0) {
-        m->repair.marks &= ~mark;
+    } else if (!m->dying) {
+        marks_note_repair(&log, &m->repair.marks, outcome);
     }
     m->crashed |= sim_disk_dead(m);
 }

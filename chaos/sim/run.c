@@ -49,8 +49,9 @@ void sim_print_state(struct sim *s)
                 (unsigned long long)m->id, (int)m->state, m->leaving, m->shadow.count,
                 (unsigned long long)m->shadow.durable, (unsigned long long)m->shadow.applied, s->check.log_count);
         if (s->config.damage) {
-            fprintf(stderr, "    hit %d, scrubbed %d, forgot %d, marks %x; %zu CORRUPT alarms\n", m->damage.hit,
-                    m->damage.scrubbed, m->damage.forgot, m->repair.marks, s->check.model.corrupt_count);
+            fprintf(stderr, "    hit %d, scrubbed %d, forgot %d, unverified %d; %zu CORRUPT alarms\n", m->damage.hit,
+                    m->damage.scrubbed, m->damage.forgot, marks_say(m->repair.marks, MEMBER_IS_UNVERIFIED),
+                    s->check.model.corrupt_count);
         }
         if (m->state == SIM_UP) {
             struct raft_status status = raft_status(m->raft);

@@ -48,6 +48,9 @@ static int read_history(const struct wal *wal, uint64_t *history, char **reason)
 int assemble(const struct assembly *a, struct assembled *out, char **reason)
 {
     struct core_config config = a->core;
+    config.promote_self |= marks_say(a->marks, MEMBER_PROMOTES_SELF);
+    config.hash_rebuilt |= marks_say(a->marks, MEMBER_IS_UNVERIFIED);
+    config.backend_replayed |= marks_say(a->marks, MEMBER_REPLAYED);
     int error = read_history(a->wal, &config.filed_history, reason);
     if (error != 0) {
         return error;

@@ -3,7 +3,7 @@
 #ifndef CORE_MEMBER_ASSEMBLE_H
 #define CORE_MEMBER_ASSEMBLE_H
 
-#include "core/core.h"
+#include "core/member/marks.h"
 #include "kv/watch/watch.h"
 #include "raft/wal/wal.h"
 
@@ -12,6 +12,7 @@ struct assembly {
     struct wal *wal; /* open, and not yet used by another thread */
     const struct wal_contents *log;
     struct kv *kv;
+    struct marks marks;   /* as the start procedure left them; the core finishes the repairs that they call for */
     struct core_env *env; /* jobs may be started from the first turn on */
     uint64_t now_ms;
     int64_t wall_ms;

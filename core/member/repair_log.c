@@ -1,15 +1,13 @@
-/* Reads and writes the record of repairs and the marks. A line of the record looks like this:
+/* Reads and writes the record of repairs. A line of the record looks like this:
  *
  *     2026-03-01T04:05:06Z wal finished member=8e9e05c52164694d took=12ms files=20260301T040506Z cause=TEXT crc=0123abcd
  */
 #include "core/member/repair_log.h"
 
-#include "base/canary.h"
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/text/rfc3339.h"
-#include "core/fence.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,13 +19,6 @@
 
 static const char *const kind_names[REPAIR_KINDS] = {"wal", "database", "hash", "replace"};
 static const char *const state_names[REPAIR_STATES] = {"needed", "begun", "finished", "declined"};
-/* In the order of the bits of enum repair_mark. */
-static const char *const mark_names[] = {
-    "repair-database", "repair-hash",     "repair-lost",       "repair-removed",  "repair-asked",
-    "repair-joining",  "repair-promote",  "repair-rebuilt",    "repair-replayed", "repair-conflict",
-    "repair-forced",   "repair-diverged", "restore-overtaken", "restore-warned",  "restore-reconsider",
-    "repair-keep",     "repair-dismissed"};
-#define MARKS (sizeof mark_names / sizeof mark_names[0])
 
 const char *repair_kind_name(enum repair_kind kind)
 {
@@ -39,13 +30,13 @@ const char *repair_state_name(enum repair_state state)
     return state_names[state];
 }
 
-static int error_of(int negative_errno)
+int repair_log_error(int negative_errno)
 {
     return negative_errno == 0 ? 0 : negative_errno == -ENOSPC || negative_errno == -EDQUOT ? ERR_DISK_FULL : ERR_IO;
 }
 
 /* The parent is synced even if the directory exists, because an earlier run may have ended before it did that. */
-static int make_dir(const struct wal_fs *fs, const char *parent, const char *name, char **path)
+int repair_log_make_subdir(const struct wal_fs *fs, const char *parent, const char *name, char **path)
 {
     *path = mem_printf("%s/%s", parent, name);
     int error = fs->make_dir(fs, *path);
@@ -249,7 +240,7 @@ int repair_log_append(const struct repair_log *log, const struct repair_record *
     }
     char *dir;
     struct wal_file *file;
-    int error = make_dir(fs, log->data_dir, "damaged", &dir);
+    int error = repair_log_make_subdir(fs, log->data_dir, "damaged", &dir);
     char *path = mem_printf("%s/repairs.log", dir);
     error = error != 0 ? error : fs->open(fs, path, WAL_FS_WRITE | WAL_FS_CREATE, &file);
     if (error == 0) {
@@ -259,7 +250,7 @@ int repair_log_append(const struct repair_log *log, const struct repair_record *
     error = error != 0 ? error : fs->sync_dir(fs, dir);
     free(path);
     free(dir);
-    return error_of(error);
+    return repair_log_error(error);
 }
 
 bool repair_is_planned(const struct repair_record *record)
@@ -330,10 +321,11 @@ int repair_log_make_dir(const struct repair_log *log, const struct repair_record
 {
     CHECK(record->state == REPAIR_BEGUN, "a repair must be recorded before it sets files aside");
     char *damaged;
-    int error = make_dir(log->fs, for_wal && log->wal_dir != NULL ? log->wal_dir : log->data_dir, "damaged", &damaged);
-    int inner = make_dir(log->fs, damaged, record->dir, path);
+    int error = repair_log_make_subdir(log->fs, for_wal && log->wal_dir != NULL ? log->wal_dir : log->data_dir,
+                                       "damaged", &damaged);
+    int inner = repair_log_make_subdir(log->fs, damaged, record->dir, path);
     free(damaged);
-    return error_of(error != 0 ? error : inner);
+    return repair_log_error(error != 0 ? error : inner);
 }
 
 /* 0, -ENOENT or another error. */
@@ -361,115 +353,5 @@ int repair_log_set_aside(const struct repair_log *log, const char *from_dir, con
     error = error != 0 && error != -ENOENT ? error : fs->sync_dir(fs, from_dir);
     free(from);
     free(to);
-    return error == -ENOENT ? 0 : error_of(error);
-}
-
-/* --- marks -------------------------------------------------------------------------------------------------------- */
-
-const char *repair_mark_name(enum repair_mark mark)
-{
-    return mark_names[__builtin_ctz(mark)];
-}
-
-static void collect_mark(void *marks, const char *name)
-{
-    int bit = find_name(mark_names, MARKS, name);
-    *(unsigned *)marks |= bit < 0 ? 0 : 1U << bit;
-}
-
-int repair_marks_read(const struct repair_log *log, unsigned *marks)
-{
-    *marks = 0;
-    if (log->fs == NULL) {
-        return 0;
-    }
-    char *dir = mem_printf("%s/member", log->data_dir);
-    int error = log->fs->list(log->fs, dir, collect_mark, marks);
-    free(dir);
-    return error == -ENOENT ? 0 : error_of(error);
-}
-
-static int change_mark(const struct wal_fs *fs, const char *dir, const char *name, bool set)
-{
-    char *path = mem_printf("%s/%s", dir, name);
-    struct wal_file *file;
-    int error = set ? fs->open(fs, path, WAL_FS_WRITE | WAL_FS_CREATE, &file) : fs->unlink(fs, path);
-    if (set && error == 0) {
-        fs->close(file);
-    }
-    free(path);
-    return !set && error == -ENOENT ? 0 : error;
-}
-
-static int change_marks(const struct repair_log *log, unsigned marks, bool set)
-{
-    if (log->fs == NULL || marks == 0) {
-        return 0;
-    }
-    char *dir;
-    int error = make_dir(log->fs, log->data_dir, "member", &dir);
-    for (size_t bit = 0; bit < MARKS && error == 0; bit++) {
-        error = (marks & 1U << bit) != 0 ? change_mark(log->fs, dir, mark_names[bit], set) : 0;
-    }
-    error = error != 0 ? error : log->fs->sync_dir(log->fs, dir);
-    free(dir);
-    return error_of(error);
-}
-
-int repair_marks_set(const struct repair_log *log, unsigned marks)
-{
-    return change_marks(log, marks, true);
-}
-
-int repair_marks_clear(const struct repair_log *log, unsigned marks)
-{
-    return change_marks(log, marks, false);
-}
-
-int repair_log_need(const struct repair_log *log, enum repair_kind kind, uint64_t member_id, int64_t wall_ms,
-                    const char *cause)
-{
-    static const unsigned marks[REPAIR_KINDS] = {[REPAIR_DATABASE] = REPAIR_MARK_DATABASE,
-                                                 [REPAIR_HASH] = REPAIR_MARK_HASH,
-                                                 [REPAIR_REPLACE] = REPAIR_MARK_LOST};
-    const struct repair_record record = repair_record_of(kind, member_id, wall_ms, cause);
-    int error = repair_marks_set(log, marks[kind]);
-    if (error == 0) {
-        (void)repair_log_append(log, &record);
-    }
-    return error;
-}
-
-int repair_log_classify(const struct repair_log *log, enum core_damage damage, enum repair_kind *kind)
-{
-    static const enum repair_kind kinds[] = {[CORE_DAMAGE_LOG] = REPAIR_WAL,
-                                             [CORE_DAMAGE_DATABASE] = REPAIR_DATABASE,
-                                             [CORE_DAMAGE_HASH] = REPAIR_HASH,
-                                             [CORE_DAMAGE_DIVERGED] = REPAIR_REPLACE,
-                                             [CORE_DAMAGE_UNSEEN_WRITES] = REPAIR_REPLACE,
-                                             [CORE_DAMAGE_LOST_ENTRIES] = REPAIR_REPLACE};
-    *kind = kinds[damage];
-    if (damage != CORE_DAMAGE_DIVERGED && damage != CORE_DAMAGE_UNSEEN_WRITES) {
-        return 0;
-    }
-    /* In this order, because the second mark alone lets the member join. */
-    const int error = damage == CORE_DAMAGE_UNSEEN_WRITES ? repair_marks_set(log, REPAIR_MARK_KEEP) : 0;
-    return error != 0 ? error : repair_marks_set(log, REPAIR_MARK_DIVERGED);
-}
-
-bool repair_note_conflict(const struct repair_log *log, unsigned flags, bool self_heals)
-{
-    const bool overtaken = (flags & CORE_CONFLICT_OVERTAKEN) != 0, restarts = (flags & CORE_CONFLICT_RESTART) != 0;
-    unsigned marks = (flags & CORE_CONFLICT_NEW) != 0 && self_heals ? REPAIR_MARK_CONFLICT : 0;
-    marks |= (flags & CORE_CONFLICT_WARNED) != 0 ? REPAIR_MARK_WARNED : 0;
-    marks |= overtaken && !CANARY(OVERTAKEN_FORGOTTEN) ? REPAIR_MARK_OVERTAKEN : 0;
-    marks |= restarts ? REPAIR_MARK_RECONSIDER : 0;
-    (void)repair_marks_clear(log, (flags & CORE_CONFLICT_UNWARNED) != 0 ? REPAIR_MARK_WARNED : 0);
-    /* Without a mark, only a restored member asks its peers when it starts. */
-    return (repair_marks_set(log, marks) == 0 && restarts) || overtaken;
-}
-
-unsigned repair_marks_settled_by(enum core_repair_outcome outcome)
-{
-    return outcome == CORE_REPAIR_PROMOTED ? REPAIR_MARK_PROMOTE : REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED;
+    return error == -ENOENT ? 0 : repair_log_error(error);
 }

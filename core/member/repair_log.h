@@ -1,12 +1,10 @@
-/* The record of a member's repairs, the directories for damaged files, and the marks that one run leaves for the next.
+/* The record of a member's repairs, and the directories for damaged files.
  *
  *     DATA_DIR/damaged/repairs.log   one line for each step of a repair, with a checksum
  *     DATA_DIR/damaged/UTC-TIME/     the files that a repair set aside; kedge never deletes them
- *     DATA_DIR/member/repair-*       the marks
  *
  * The record serves operators and the rate limit. Safety never depends on it, so corrupt lines are skipped. What a
- * member must not forget is a mark: an empty file, which has no content that could be corrupted. Marks are in member/
- * because they describe the data there, and must disappear when an operator replaces that data.
+ * member must not forget is a mark (core/member/marks.h).
  *
  * Any thread. Calls block on the disk. Errors are those of base/error.h. */
 #ifndef CORE_MEMBER_REPAIR_LOG_H
@@ -85,52 +83,8 @@ int repair_log_make_dir(const struct repair_log *log, const struct repair_record
 /* Durably moves from_dir/name into to_dir, under another name if that one is taken. A missing file is no error. */
 int repair_log_set_aside(const struct repair_log *log, const char *from_dir, const char *name, const char *to_dir);
 
-/* --- marks -------------------------------------------------------------------------------------------------------- */
-
-enum repair_mark {
-    REPAIR_MARK_DATABASE = 1,     /* the database is corrupt, even if it opens */
-    REPAIR_MARK_HASH = 2,         /* the database differs from those of a majority */
-    REPAIR_MARK_LOST = 4,         /* the WAL lacks acknowledged entries: the member must never use its ID again */
-    REPAIR_MARK_REMOVED = 8,      /* the cluster has removed this member */
-    REPAIR_MARK_ASKED = 16,       /* the member has asked to be replaced */
-    REPAIR_MARK_JOINING = 32,     /* the old data is set aside, and the new WAL may not exist yet */
-    REPAIR_MARK_PROMOTE = 64,     /* this learner promotes itself; the host clears the mark when it is a voter */
-    REPAIR_MARK_REBUILT = 128,    /* the database was rebuilt; the host clears the mark when the hashes agree */
-    REPAIR_MARK_REPLAYED = 256,   /* the rebuild used the member's own files; cleared with REPAIR_MARK_REBUILT */
-    REPAIR_MARK_CONFLICT = 512,   /* the last run met a member of another history */
-    REPAIR_MARK_FORCED = 1024,    /* --force-new-cluster has taken effect; a start without it clears the mark */
-    REPAIR_MARK_DIVERGED = 2048,  /* the member has writes that its peers lack, so only an operator can choose */
-    REPAIR_MARK_OVERTAKEN = 4096, /* the cluster has moved on since this member's restore (core/takeover.h) */
-    /* This member has met the leader of another history, which had no learner for it. One that appears later is
-     * therefore the operator's answer to that conflict. The mark lasts until the member next runs. */
-    REPAIR_MARK_WARNED = 8192,
-    REPAIR_MARK_RECONSIDER = 16384, /* the last run has restarted in order to join a restore */
-    REPAIR_MARK_KEEP = 32768,       /* this member has bootstrapped a second cluster, which has writes */
-    REPAIR_MARK_DISMISSED = 65536,  /* a recovery has replaced this member's cluster, so it never runs on this data */
-};
-
-const char *repair_mark_name(enum repair_mark mark); /* the name of its file */
-
-/* `marks` is a set of enum repair_mark bits. Changes are durable. */
-int repair_marks_read(const struct repair_log *log, unsigned *marks);
-int repair_marks_set(const struct repair_log *log, unsigned marks);
-int repair_marks_clear(const struct repair_log *log, unsigned marks);
-
-/* For a running member that is about to restart: sets the mark that makes the next start do a repair of this kind, and
- * records it as needed. REPAIR_WAL has no mark, because the next start finds that damage by reading the WAL.
- * Fails only if the mark cannot be set. */
-int repair_log_need(const struct repair_log *log, enum repair_kind kind, uint64_t member_id, int64_t wall_ms,
-                    const char *cause);
-
-/* For core_env.damaged: the kind of repair that the damage needs, for repair_log_need. If the next start must know more
- * than that kind, this sets the mark for it. After an error the host must stop without repair_log_need, whose mark
- * alone would let the next start drop writes. */
-int repair_log_classify(const struct repair_log *log, enum core_damage damage, enum repair_kind *kind);
-
-/* Sets the marks for the flags of core_history_conflict. Returns true if the host must restart the member now. */
-bool repair_note_conflict(const struct repair_log *log, unsigned flags, bool self_heals);
-
-/* The marks that the host clears after CORE_REPAIR_PROMOTED or CORE_REPAIR_HASH_AGREES. */
-unsigned repair_marks_settled_by(enum core_repair_outcome outcome);
+/* Durably creates parent/name, unless it exists. *path is heap-allocated, also after an error, which is a -errno. */
+int repair_log_make_subdir(const struct wal_fs *fs, const char *parent, const char *name, char **path);
+int repair_log_error(int negative_errno); /* 0, ERR_DISK_FULL or ERR_IO */
 
 #endif

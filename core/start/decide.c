@@ -18,9 +18,9 @@ static struct start_decision refuse(enum start_reason reason, unsigned advice)
     return (struct start_decision){START_REFUSE, reason, advice};
 }
 
-bool start_forces(const struct start_settings *settings, unsigned marks)
+bool start_forces(const struct start_settings *settings, struct marks marks)
 {
-    return settings->force_new_cluster && (marks & REPAIR_MARK_FORCED) == 0;
+    return settings->force_new_cluster && !marks_say(marks, MEMBER_WAS_FORCED);
 }
 
 static bool repairs(const struct start_facts *f)
@@ -36,7 +36,7 @@ static bool forces(const struct start_facts *f)
 
 static bool has_diverged(const struct start_facts *f)
 {
-    return (f->files.marks & REPAIR_MARK_DIVERGED) != 0;
+    return marks_say(f->files.marks, MEMBER_HAS_DIVERGED);
 }
 
 bool start_has_only_intact_copy(const struct start_facts *f)
@@ -89,8 +89,8 @@ static unsigned waiting_advice(const struct start_facts *f)
 /* A learner that was added before this member's writes is no decision to drop them. */
 static bool keeps_writes(const struct start_facts *f)
 {
-    const bool has_writes = f->own_writes || ((f->files.marks & REPAIR_MARK_KEEP) != 0 && f->survey.foreign);
-    return has_writes && f->files.has_wal && (f->files.marks & REPAIR_MARK_WARNED) == 0 &&
+    const bool has_writes = f->own_writes || (marks_say(f->files.marks, MEMBER_KEEPS_WRITES) && f->survey.foreign);
+    return has_writes && f->files.has_wal && !marks_say(f->files.marks, MEMBER_WAS_WARNED) &&
            !CANARY(ANY_LEARNER_DROPS_WRITES);
 }
 
@@ -160,7 +160,7 @@ static enum start_reason obstacle_to_replacement(const struct start_facts *f)
     if (f->files.damage == START_WAL_MISSING && f->settings->has_unused_wal) {
         return START_WRONG_WAL_DIR;
     }
-    const bool asked_before = (f->files.marks & REPAIR_MARK_ASKED) != 0;
+    const bool asked_before = marks_say(f->files.marks, MEMBER_ASKED);
     return survey->failure == NULL && self == NULL && !asked_before ? START_NOT_A_MEMBER : START_NO_REASON;
 }
 
@@ -203,7 +203,7 @@ static struct start_decision join_restore(const struct start_facts *f)
 
 static bool is_overtaken(const struct start_facts *f)
 {
-    return (f->files.marks & REPAIR_MARK_OVERTAKEN) != 0 || f->takeover.outcome == TAKEOVER_OVERTAKEN;
+    return marks_say(f->files.marks, MEMBER_WAS_OVERTAKEN) || f->takeover.outcome == TAKEOVER_OVERTAKEN;
 }
 
 /* How to keep the others' data, and how to keep this member's. */
@@ -231,7 +231,7 @@ static struct start_decision resume_unless_stopped(const struct start_facts *f)
     if (is_overtaken(f)) {
         return refuse(START_OVERTAKEN, choice_advice(f));
     }
-    if ((f->files.marks & REPAIR_MARK_DISMISSED) != 0) {
+    if (marks_say(f->files.marks, MEMBER_WAS_DISMISSED)) {
         const bool may_join_later = repairs(f) && !(f->survey.quorum && f->survey.self == NULL);
         return (may_join_later ? wait_for : refuse)(START_DISMISSED, choice_advice(f));
     }
@@ -323,7 +323,7 @@ static struct start_decision without_peer(const struct start_facts *f, bool hope
         return act(START_USE_SPARE);
     }
     /* A transient fault of shared storage can mark all members' databases. They must not wait for each other. */
-    if (files->damage == START_BACKEND_CORRUPT && (files->marks & REPAIR_MARK_DATABASE) != 0 && !f->reverifying &&
+    if (files->damage == START_BACKEND_CORRUPT && marks_say(files->marks, MEMBER_FOUND_CORRUPTION) && !f->reverifying &&
         gave_up) {
         return act(START_REVERIFY);
     }

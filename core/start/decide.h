@@ -22,11 +22,11 @@ enum start_damage {
     START_BACKEND_CORRUPT,
     START_BACKEND_MISSING,
     START_BACKEND_OLD,     /* the WAL starts after the database's last applied entry */
-    START_BACKEND_DIFFERS, /* REPAIR_MARK_HASH */
+    START_BACKEND_DIFFERS, /* MEMBER_HASH_DIFFERS */
     START_WAL_END,         /* from here on, the member cannot keep its ID */
     START_WAL_OLD,         /* the WAL ends before the database's last applied entry */
     START_WAL_MISSING,
-    START_ENTRIES_LOST, /* REPAIR_MARK_LOST */
+    START_ENTRIES_LOST, /* MEMBER_LOST_ENTRIES */
     START_EMPTY,        /* there is no data */
     START_OUTCAST,      /* the data is intact, but the member may have been removed and replaced */
 };
@@ -42,7 +42,7 @@ enum start_mixup {
 
 /* What the inspection found. */
 struct start_files {
-    unsigned marks; /* enum repair_mark */
+    struct marks marks;
     enum start_damage damage;
     enum start_mixup mixup;
     enum wal_match agreement;
@@ -91,7 +91,7 @@ struct start_facts {
     bool prepared;         /* start_host.prepare has accepted the flags */
     bool known_as_started; /* some survey showed this member as started, so an empty directory means a loss */
     bool out_of_patience;  /* the member has waited too long for a peer's snapshot */
-    bool reverifying;      /* the database is verified again, in spite of REPAIR_MARK_DATABASE */
+    bool reverifying;      /* the database is verified again, in spite of MEMBER_FOUND_CORRUPTION */
 };
 
 /* --- the decision ------------------------------------------------------------------------------------------------- */
@@ -186,7 +186,7 @@ bool start_joins_restore(const struct start_facts *facts);
 bool start_has_only_intact_copy(const struct start_facts *facts);
 
 /* --force-new-cluster is set, and has not taken effect yet. */
-bool start_forces(const struct start_settings *settings, unsigned marks);
+bool start_forces(const struct start_settings *settings, struct marks marks);
 
 static inline bool start_is_about_restore(enum start_reason reason)
 {

@@ -7,9 +7,6 @@
 #include "kv/cluster/learners.h"
 #include "raft/ids.h"
 
-/* These marks describe the member's place in the cluster and its configuration, not its data. */
-#define LASTING_MARKS (REPAIR_MARK_PROMOTE | REPAIR_MARK_FORCED)
-
 static int create_wal(struct start *start, struct wal_metadata ids, const struct raft_entry *entries, size_t count)
 {
     const struct wal_config *config = &start->settings.wal;
@@ -17,7 +14,7 @@ static int create_wal(struct start *start, struct wal_metadata ids, const struct
     struct wal *wal;
     CHECK(start->kv == NULL && start->wal == NULL && !start->salvaged);
     /* A new member has nothing to force, and must not force anything at its next start either. */
-    int error = start->settings.force_new_cluster ? start_set_marks(start, REPAIR_MARK_FORCED) : 0;
+    int error = start->settings.force_new_cluster ? start_note(start, ON_FORCE_USED) : 0;
     error = error != 0 ? error : start_enter_takeover(start);
     error = error != 0 ? error : wal_create(config, ids, entries, count, count > 0 ? &state : NULL, &wal, &start->why);
     if (error == 0) {
@@ -86,7 +83,7 @@ int start_found(struct start *start)
             (struct raft_entry){.index = i + 1, .term = 1, .type = RAFT_ENTRY_CONF_CHANGE, .data = shared_copy(change)};
     }
     const struct wal_metadata self = {start_founder_id(settings), ids_cluster(ids, count)};
-    int error = start_clear_marks(start, ~(unsigned)REPAIR_MARK_FORCED);
+    int error = start_note(start, ON_FOUNDING);
     error = error != 0 ? error : create_wal(start, self, entries, count);
     for (size_t i = 0; i < count; i++) {
         shared_unref(entries[i].data);
@@ -96,7 +93,7 @@ int start_found(struct start *start)
 
 /* --- joining ------------------------------------------------------------------------------------------------------ */
 
-/* REPAIR_MARK_LOST covers the time in which the old data is incomplete, and REPAIR_MARK_JOINING the time in which the
+/* The mark of ON_LOSS covers the time in which the old data is incomplete, and that of ON_LEAVING the time in which the
  * directory is empty. With either, the member never founds a cluster. */
 static int set_old_data_aside(struct start *start)
 {
@@ -110,11 +107,11 @@ static int set_old_data_aside(struct start *start)
               "data is set aside only for a learner that a quorum confirms");
     }
     int error = start_begin_repair(start, &record);
-    error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_LOST | (for_restore ? REPAIR_MARK_JOINING : 0));
+    error = error != 0 ? error : start_note(start, ON_LOSS | (for_restore ? ON_LEAVING : 0));
     error = error != 0 ? error : start_set_backend_aside(start, record, false);
     FAILPOINT(healAfterStoreSetAside);
     error = error != 0 ? error : start_set_wal_aside(start, record);
-    return error != 0 ? error : start_set_marks(start, REPAIR_MARK_JOINING);
+    return error != 0 ? error : start_note(start, ON_LEAVING);
 }
 
 static int create_joiner(struct start *start)
@@ -122,9 +119,9 @@ static int create_joiner(struct start *start)
     const struct start_facts *facts = &start->facts;
     const bool is_new_member = facts->files.damage == START_EMPTY && start->settings.joins;
     int error = is_new_member ? 0 : set_old_data_aside(start);
-    error = error != 0 ? error : start_clear_marks(start, ~(unsigned)(REPAIR_MARK_JOINING | LASTING_MARKS));
+    error = error != 0 ? error : start_note(start, ON_JOINING);
     if (error == 0 && facts->survey.self != NULL && kv_learner_is_expected(facts->survey.self)) {
-        error = start_set_marks(start, REPAIR_MARK_PROMOTE);
+        error = start_note(start, ON_REPLACING_VOTER);
     }
     if (error == 0) {
         error = create_wal(start, (struct wal_metadata){facts->joiner_id, facts->survey.cluster_id}, NULL, 0);
@@ -136,7 +133,7 @@ static int adopt_history(struct start *start)
 {
     const struct wal_config *wal = &start->settings.wal;
     const int error = history_file_write(wal->fs, wal->dir, start->facts.takeover.restore->description->id);
-    return error != 0 ? error : start_clear_marks(start, REPAIR_MARK_RECONSIDER);
+    return error != 0 ? error : start_note(start, ON_HISTORY_ADOPTED);
 }
 
 int start_join(struct start *start)
@@ -160,5 +157,5 @@ int start_discard_bootstrap(struct start *start)
     int error = start_begin_repair(start, &record);
     error = error != 0 ? error : start_set_backend_aside(start, record, false);
     error = error != 0 ? error : start_set_wal_aside(start, record);
-    return error != 0 ? error : start_clear_marks(start, ~(unsigned)LASTING_MARKS);
+    return error != 0 ? error : start_note(start, ON_BOOTSTRAP_DISCARDED);
 }

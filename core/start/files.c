@@ -81,5 +81,5 @@ int start_set_backend_aside(struct start *start, const struct repair_record *rec
     int error = repair_log_make_dir(&start->settings.log, record, false, &dir);
     error = error != 0 ? error : start->host->set_backend_aside(start, dir, keep_spare, &start->why);
     free(dir);
-    return error != 0 ? error : start_clear_marks(start, REPAIR_MARK_DATABASE | REPAIR_MARK_HASH);
+    return error != 0 ? error : start_note(start, ON_DATABASE_SET_ASIDE);
 }

@@ -161,7 +161,7 @@ bool start_force_is_waived(struct start *start)
 {
     const struct start_files *files = &start->facts.files;
     if (!start->settings.force_new_cluster || files->takeover.command_ms == 0 || start->wal == NULL ||
-        (files->marks & (REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED)) != 0) {
+        marks_say(files->marks, MEMBER_NEEDS_NEW_ID)) {
         return false;
     }
     const bool is_joining = start->kv == NULL ? files->empty : kv_member(start->kv, files->self.node_id) == NULL;
@@ -170,8 +170,7 @@ bool start_force_is_waived(struct start *start)
     return is_joining || own->standing->pending;
 }
 
-/* The new cluster accepts this data as it is, so all marks are cleared except those of a rebuilt database.
- * REPAIR_MARK_FORCED is set last: until the member has run, forcing again after a crash does no harm. */
+/* The new cluster accepts this data as it is. The use of the flag is marked last: until the member has run, forcing again after a crash does no harm. */
 int start_force(struct start *start)
 {
     const struct wal_config *wal = &start->settings.wal;
@@ -184,12 +183,12 @@ int start_force(struct start *start)
         error = start_claim_backend(start->kv, start->facts.files.self);
     }
     /* A torn write would leave entries that no leader wrote, so the member must not return to its old cluster then. */
-    error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_DIVERGED);
+    error = error != 0 ? error : start_note(start, ON_DIVERGENCE);
     error = error != 0 ? error : append_entries(start, &standing, last);
     free(standing.ids.ids);
     error = error != 0 ? error : takeover_file_write(wal->fs, start->settings.snap_dir, &(struct takeover_file){0});
     start->facts.takeover = (struct takeover_verdict){0};
     error = error != 0 ? error : history_file_write(wal->fs, wal->dir, start->settings.lineage_id);
-    error = error != 0 ? error : start_clear_marks(start, ~(unsigned)(REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED));
-    return error != 0 ? error : start_set_marks(start, REPAIR_MARK_FORCED);
+    error = error != 0 ? error : start_note(start, ON_FORCING);
+    return error != 0 ? error : start_note(start, ON_FORCE_USED);
 }

@@ -83,7 +83,7 @@ void start_survey(struct start *start)
         facts->survey = survey_combine(&start->settings, &asker, replies.items, replies.count, &start->arena);
     }
     facts->survey.foreign |=
-        facts->survey.members != NULL && ((files->marks & REPAIR_MARK_DIVERGED) != 0 ||
+        facts->survey.members != NULL && (marks_say(files->marks, MEMBER_HAS_DIVERGED) ||
                                           (any_cluster && facts->survey.cluster_id != files->self.cluster_id));
     facts->surveys++;
     if (empty && facts->survey.started) {
@@ -228,7 +228,7 @@ static int request_replacement(struct start *start, const struct survey_asker *a
                                         peer->member->name, asker->member_id));
         }
     }
-    const int unmarked = survey.replaces_voter ? start_set_marks(start, REPAIR_MARK_PROMOTE) : 0;
+    const int unmarked = survey.replaces_voter ? start_note(start, ON_REPLACING_VOTER) : 0;
     if (unmarked != 0) {
         return unmarked;
     }
@@ -265,11 +265,11 @@ int start_ask_replacement(struct start *start)
         return no_help(start, START_HELP_NEVER, start_reason_text(START_NOT_A_MEMBER));
     }
     /* A missing WAL may reappear, with its volume or the right --wal-dir, so it is not marked as lost. */
-    const unsigned lost = files->damage == START_WAL_MISSING ? 0 : REPAIR_MARK_LOST;
-    const unsigned promote = survey->self != NULL && !survey->self->learner ? REPAIR_MARK_PROMOTE : 0;
+    const unsigned lost = files->damage == START_WAL_MISSING ? 0 : ON_LOSS;
+    const unsigned promote = survey->self != NULL && !survey->self->learner ? ON_REPLACING_VOTER : 0;
     files->self = (struct wal_metadata){old_id, survey->cluster_id};
     int error = start_begin_repair(start, &record);
-    error = error != 0 ? error : start_set_marks(start, lost | promote | REPAIR_MARK_ASKED);
+    error = error != 0 ? error : start_note(start, lost | promote | ON_ASKING);
     if (error != 0) {
         return error;
     }

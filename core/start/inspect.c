@@ -1,5 +1,4 @@
 /* Turns a data directory into facts, and changes no data. An intact WAL and database are read once, and stay open. */
-#include "base/canary.h"
 #include "base/error.h"
 #include "core/member/history_file.h"
 #include "core/start/start_impl.h"
@@ -30,14 +29,13 @@ static int failed(struct start *start, enum start_subject subject, int error, ch
 
 /* The marks that this start must honor. With --self-heal=off or --force-new-cluster, the operator wants the data as it
  * is. But only --force-new-cluster overrides the marks for lost entries. */
-static unsigned binding_marks(const struct start *start)
+static struct marks binding_marks(const struct start *start)
 {
-    const unsigned marks = start->facts.files.marks;
-    const unsigned of_loss = REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED | REPAIR_MARK_JOINING | REPAIR_MARK_ASKED;
+    const struct marks marks = start->facts.files.marks;
     if (start_forces(&start->settings, marks) && start->facts.files.has_wal) {
-        return 0;
+        return (struct marks){0};
     }
-    return start->settings.self_heal == SELF_HEAL_OFF ? marks & of_loss : marks;
+    return start->settings.self_heal == SELF_HEAL_OFF ? marks_without_repairs(marks) : marks;
 }
 
 /* --- the WAL ------------------------------------------------------------------------------------------------------ */
@@ -121,20 +119,20 @@ static bool wal_is_complete(const struct start *start)
 static bool may_lack_backend(const struct start *start)
 {
     const bool replays = start->settings.self_heal == SELF_HEAL_OFF || start->contents.last_term <= 1 ||
-                         (start->facts.files.marks & REPAIR_MARK_REPLAYED) != 0;
+                         marks_say(start->facts.files.marks, MEMBER_REPLAYED);
     return !start->facts.files.has_wal || (start->wal != NULL && start->contents.first_index == 1 && replays);
 }
 
 static int open_backend(struct start *start)
 {
     struct start_files *files = &start->facts.files;
-    const unsigned marks = files->has_wal ? binding_marks(start) : 0;
-    if ((marks & REPAIR_MARK_HASH) != 0) {
+    const struct marks marks = files->has_wal ? binding_marks(start) : (struct marks){0};
+    if (marks_say(marks, MEMBER_HASH_DIFFERS)) {
         found(start, START_BACKEND_DIFFERS,
               start_recorded_cause(start, REPAIR_HASH, "the hash differs from the majority's"));
         return 0;
     }
-    if ((marks & REPAIR_MARK_DATABASE) != 0 && !start->facts.reverifying) {
+    if (marks_say(marks, MEMBER_FOUND_CORRUPTION) && !start->facts.reverifying) {
         found(start, START_BACKEND_CORRUPT,
               start_recorded_cause(start, REPAIR_DATABASE, "the last run found corruption"));
         return 0;
@@ -226,36 +224,34 @@ static void describe_backend(struct start *start)
 }
 
 /* A full disk can take a mark, which is an empty file, and still refuse the record of its cause. */
-static const char *cause_of_marks(unsigned marks)
+static const char *cause_of_marks(struct marks marks)
 {
-    if ((marks & REPAIR_MARK_KEEP) != 0) {
+    if (marks_say(marks, MEMBER_KEEPS_WRITES)) {
         return "this member has bootstrapped a second cluster";
     }
-    if ((marks & REPAIR_MARK_DIVERGED) == 0) {
+    if (!marks_say(marks, MEMBER_HAS_DIVERGED)) {
         return "the WAL lacks acknowledged entries";
     }
-    return (marks & REPAIR_MARK_LOST) != 0 ? "this member's history differs from its peers'"
-                                           : "a start with --force-new-cluster was interrupted";
+    return marks_say(marks, MEMBER_LOST_ENTRIES) ? "this member's history differs from its peers'"
+                                                 : "a start with --force-new-cluster was interrupted";
 }
 
 static void apply_marks(struct start *start)
 {
     const struct start_files *files = &start->facts.files;
-    const unsigned marks = binding_marks(start);
+    const struct marks marks = binding_marks(start);
     const bool empty = !files->has_wal && files->damage == START_INTACT;
     const bool removed = start->kv != NULL && kv_member_removed(start->kv, files->self.node_id);
     /* The cluster that it was joining may be gone. Another one then neither contacts it nor knows its ID as removed. */
     const bool still_joining = files->has_wal && start->contents.last_index == 0 && !start->joined;
-    const unsigned of_peers = REPAIR_MARK_REMOVED | REPAIR_MARK_CONFLICT | REPAIR_MARK_OVERTAKEN |
-                              REPAIR_MARK_RECONSIDER | REPAIR_MARK_DISMISSED;
     const bool may_rejoin = start->settings.self_heal != SELF_HEAL_OFF && !start_forces(&start->settings, files->marks);
-    if ((marks & (REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED)) != 0 ||
-        (empty && (marks & (REPAIR_MARK_JOINING | REPAIR_MARK_ASKED)) != 0)) {
+    if (marks_say(marks, MEMBER_NEEDS_NEW_ID) ||
+        (empty && (marks_say(marks, MEMBER_IS_JOINING) || marks_say(marks, MEMBER_ASKED)))) {
         found(start, START_ENTRIES_LOST, start_recorded_cause(start, REPAIR_REPLACE, cause_of_marks(marks)));
     } else if (empty) {
         found(start, START_EMPTY, mem_strdup("the data directory is empty"));
     } else if (files->damage == START_INTACT && may_rejoin &&
-               (removed || still_joining || files->apart || (marks & of_peers) != 0)) {
+               (removed || still_joining || files->apart || marks_say(marks, MEMBER_MUST_ASK_PEERS))) {
         found(start, START_OUTCAST, mem_strdup(REPAIR_CAUSE_PLANNED));
     }
 }
@@ -308,11 +304,10 @@ int start_inspect(struct start *start)
     struct start_files *files = &start->facts.files;
     start_close_wal(start);
     *files = (struct start_files){0};
-    int error = repair_marks_read(&start->settings.log, &files->marks);
+    int error = marks_read(&start->settings.log, &files->marks);
     if (error != 0) {
         return failed(start, START_OF_DIRECTORY, error, NULL);
     }
-    files->marks &= CANARY(DISMISSAL_FORGOTTEN) ? ~(unsigned)REPAIR_MARK_DISMISSED : ~0U;
     error = open_wal(start);
     if (start->wal != NULL) {
         resume_wal_repair(start);

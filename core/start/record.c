@@ -108,18 +108,7 @@ void start_finish_repairs(struct start *start)
 
 /* --- marks -------------------------------------------------------------------------------------------------------- */
 
-int start_set_marks(struct start *start, unsigned marks)
+int start_note(struct start *start, unsigned events)
 {
-    unsigned *known = &start->facts.files.marks;
-    const int error = repair_marks_set(&start->settings.log, marks & ~*known);
-    *known |= error == 0 ? marks : 0;
-    return error;
-}
-
-int start_clear_marks(struct start *start, unsigned marks)
-{
-    unsigned *known = &start->facts.files.marks;
-    const int error = repair_marks_clear(&start->settings.log, marks & *known);
-    *known &= error == 0 ? ~marks : ~0U;
-    return error;
+    return marks_note(&start->settings.log, &start->facts.files.marks, events);
 }

@@ -81,7 +81,7 @@ int start_replay(struct start *start, bool from_spare)
         error = start_salvage(start);
         error = error != 0 ? error : rebase(start, record, NULL, (struct raft_position){0}, false);
     }
-    error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED);
+    error = error != 0 ? error : start_note(start, ON_REPLAY);
     return error != 0 ? error : start_set_backend_aside(start, record, from_spare);
 }
 
@@ -107,10 +107,10 @@ int start_install(struct start *start, struct kv *downloaded, struct raft_positi
     int error = record_repair(start, &record);
     /* This lists the peers for the next attempt. The old database may be the only other file that does. */
     error = error != 0 ? error : write_snap_file(start, downloaded, at);
-    error = error != 0 ? error : start_clear_marks(start, REPAIR_MARK_REPLAYED);
+    error = error != 0 ? error : start_note(start, ON_PEER_CHOSEN);
     error = error != 0 ? error : start_set_backend_aside(start, record, false);
     FAILPOINT(healAfterStoreSetAside);
-    error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_REBUILT);
+    error = error != 0 ? error : start_note(start, ON_DOWNLOAD);
     error = error != 0 ? error : start_salvage(start);
     if (error == 0) {
         error = rebase(start, record, downloaded, at, contradicts(&start->salvage, at) || CANARY(REBUILD_DROPS_TAIL));

@@ -3,7 +3,7 @@
 #define CORE_START_SETTINGS_H
 
 #include "base/text/url.h"
-#include "core/member/repair_log.h"
+#include "core/member/marks.h"
 #include "core/repair/self_heal.h"
 #include "raft/wal/wal.h"
 

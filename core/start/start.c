@@ -134,7 +134,7 @@ int start_append(struct start *start, uint64_t last, struct raft_entry *entries,
 static int convert(struct start *start)
 {
     const int error = start->host->convert(start, &start->why);
-    if (error == 0 || (start->facts.files.marks & REPAIR_MARK_REPLAYED) == 0) {
+    if (error == 0 || !marks_say(start->facts.files.marks, MEMBER_REPLAYED)) {
         return error;
     }
     const struct repair_record *record;
@@ -237,24 +237,21 @@ static int open_for_writing(struct start *start)
 
 static enum start_result resume(struct start *start)
 {
-    const struct start_settings *settings = &start->settings;
-    unsigned done =
-        REPAIR_MARK_JOINING | REPAIR_MARK_ASKED | REPAIR_MARK_CONFLICT | REPAIR_MARK_RECONSIDER | REPAIR_MARK_WARNED;
-    done |= settings->force_new_cluster ? 0 : REPAIR_MARK_FORCED;
+    unsigned done = ON_RUNNING | (start->settings.force_new_cluster ? 0 : ON_FORCE_RELEASED);
     CHECK(start->wal != NULL && start->facts.files.agreement == WAL_MATCH_OK);
     CHECK(start->facts.files.mixup == START_NO_MIXUP &&
           (start->facts.files.damage == START_INTACT || start->facts.files.damage == START_OUTCAST));
-    CHECK((start->facts.files.marks & REPAIR_MARK_DISMISSED) == 0, "a dismissed member must not run");
+    CHECK(!marks_say(start->facts.files.marks, MEMBER_WAS_DISMISSED), "a dismissed member must not run");
     int error = open_for_writing(start);
-    if (error == 0 && start->facts.reverifying && (start->facts.files.marks & REPAIR_MARK_DATABASE) != 0) {
+    if (error == 0 && start->facts.reverifying && marks_say(start->facts.files.marks, MEMBER_FOUND_CORRUPTION)) {
         start_record_declined(start, REPAIR_DATABASE,
                               "no peer can replace the database, and it passed its verification");
         start->kept_backend = true;
-        done |= REPAIR_MARK_DATABASE;
+        done |= ON_DATABASE_VERIFIED;
     }
     if (error == 0) {
         start->subject = START_OF_DIRECTORY;
-        error = start_clear_marks(start, done);
+        error = start_note(start, done);
     }
     if (error != 0) {
         return failed(start, error);
@@ -293,7 +290,7 @@ static int inspect(struct start *start, bool may_write)
     }
     start->subject = START_OF_DIRECTORY;
     if (may_write) {
-        error = start_set_marks(start, REPAIR_MARK_FORCED);
+        error = start_note(start, ON_FORCE_USED);
     } else {
         start->settings.force_new_cluster = false;
     }
@@ -352,7 +349,7 @@ bool start_would_rejoin(struct start *start, struct wal_metadata self, uint64_t 
     size_t count;
     const struct kv_member *members = kv_members(kv, &count);
     start->facts = (struct start_facts){.settings = &start->settings,
-                                        .files = {.marks = REPAIR_MARK_FORCED,
+                                        .files = {.marks = marks_after((struct marks){0}, ON_FORCE_USED),
                                                   .damage = START_OUTCAST,
                                                   .self = self,
                                                   .history = history,

@@ -111,7 +111,7 @@ struct start {
     /* private */
     bool inspected, snapshot_tried, urls_read;
     int64_t found_ms;
-    unsigned survey_marks;
+    unsigned survey_events;       /* enum mark_event */
     struct takeover_file undated; /* the record that a restore of 0.2.0 lacks */
     struct repair_record begun[REPAIR_KINDS];
 };

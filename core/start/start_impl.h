@@ -24,8 +24,7 @@ void start_finish_repairs(struct start *start);
 void start_record_declined(struct start *start, enum repair_kind kind, const char *why);
 char *start_recorded_cause(const struct start *start, enum repair_kind kind, const char *otherwise);
 bool start_is_unfinished(const struct start *start, enum repair_kind kind, uint64_t *member_id);
-int start_set_marks(struct start *start, unsigned marks);
-int start_clear_marks(struct start *start, unsigned marks);
+int start_note(struct start *start, unsigned events); /* marks_note, for the marks in the facts */
 
 /* files.c */
 void start_close_wal(struct start *start);

@@ -1,5 +1,4 @@
 /* Gives the rules of a restore (core/takeover.h) their facts, and stores what follows from them. */
-#include "base/canary.h"
 #include "base/error.h"
 #include "base/text/rfc3339.h"
 #include "core/member/history_file.h"
@@ -105,8 +104,8 @@ static int64_t write_time(const struct start *start)
 static bool has_nothing_to_lose(const struct start *start)
 {
     const struct start_files *files = &start->facts.files;
-    const unsigned leaving = REPAIR_MARK_LOST | REPAIR_MARK_JOINING; /* it was setting its data aside */
-    if ((files->marks & leaving) == leaving || (!files->has_wal && files->damage == START_INTACT)) {
+    const bool was_leaving = marks_say(files->marks, MEMBER_LOST_ENTRIES) && marks_say(files->marks, MEMBER_IS_JOINING);
+    if (was_leaving || (!files->has_wal && files->damage == START_INTACT)) {
         return true;
     }
     return start->wal != NULL && start->contents.last_term <= 1 && files->damage == START_INTACT && !files->has_keys &&
@@ -146,7 +145,7 @@ int start_inspect_takeover(struct start *start)
                                               .set_back_ms = set_back_since(start, record.boot),
                                               .source = record.source,
                                               .replaced = record.replaced,
-                                              .reconsidered = (files->marks & REPAIR_MARK_RECONSIDER) != 0};
+                                              .reconsidered = marks_say(files->marks, MEMBER_RECONSIDERED)};
     files->empty = has_nothing_to_lose(start);
     if (intact && record.command_ms != 0 && !start->joined) {
         files->alone = is_only_voter(start);
@@ -219,21 +218,21 @@ static struct takeover_party party_of(struct start *start, const struct survey_r
     return (struct takeover_party){.description = description};
 }
 
-static unsigned marks_for(const struct start *start, const struct takeover_party *own,
-                          const struct takeover_party *peer, const struct survey_reply *reply)
+static unsigned events_for(const struct start *start, const struct takeover_party *own,
+                           const struct takeover_party *peer, const struct survey_reply *reply)
 {
     const struct start_files *files = &start->facts.files;
     /* The only voter has every entry of its history, unless it is an old copy. */
     if (own->description->id != 0 && own->description->id == peer->description->id) {
-        return files->alone && reply->status.applied > start->contents.last_index ? REPAIR_MARK_LOST : 0;
+        return files->alone && reply->status.applied > start->contents.last_index ? ON_LOSS : 0;
     }
     if (!files->has_wal) {
         return 0;
     }
     const bool is_dismissed = takeover_dismisses(peer->description, own->description, peer->removes);
-    const bool has_writes = (files->marks & REPAIR_MARK_KEEP) != 0 || takeover_has_own_writes(own, peer);
+    const bool has_writes = marks_say(files->marks, MEMBER_KEEPS_WRITES) || takeover_has_own_writes(own, peer);
     const bool is_warned = has_writes && takeover_has_no_learner(peer->description, own->description);
-    return (is_dismissed ? REPAIR_MARK_DISMISSED : 0) | (is_warned ? REPAIR_MARK_WARNED : 0);
+    return (is_dismissed ? ON_DISMISSAL : 0) | (is_warned ? ON_WARNING : 0);
 }
 
 static bool is_same_restore(uint64_t history, const struct takeover_party *restore)
@@ -245,7 +244,7 @@ bool start_has_joined_restore(const struct start_facts *facts)
 {
     const struct start_files *files = &facts->files;
     return facts->takeover.outcome == TAKEOVER_JOIN && files->empty && !facts->pending && files->wal_intact &&
-           (files->marks & REPAIR_MARK_LOST) == 0 && is_same_restore(files->history, facts->takeover.restore);
+           !marks_say(files->marks, MEMBER_LOST_ENTRIES) && is_same_restore(files->history, facts->takeover.restore);
 }
 
 const struct survey_reply *start_evaluate_takeover(struct start *start, const struct survey_reply *replies,
@@ -256,9 +255,9 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
     const struct survey_reply **sources = arena_alloc(&start->arena, (count + 1) * sizeof(const struct survey_reply *));
     struct takeover_facts known = {.own = start_describe_self(start),
                                    .alone = facts->files.alone,
-                                   .overtaken = (facts->files.marks & REPAIR_MARK_OVERTAKEN) != 0,
+                                   .overtaken = marks_say(facts->files.marks, MEMBER_WAS_OVERTAKEN),
                                    .peers = peers};
-    start->survey_marks = 0;
+    start->survey_events = 0;
     facts->own_writes = false;
     bool has_learner = false;
     for (const struct survey_reply *reply = replies; reply < replies + count; reply++) {
@@ -270,7 +269,7 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
                 reply->has_status ? reply->status.member_id : reply->members[0].id; /* etcd tells none */
             peer->is_removed = start->kv != NULL && kv_member_removed(start->kv, id);
             peer->removes = reply->status.removed && reply->cluster_id == facts->files.self.cluster_id;
-            start->survey_marks |= marks_for(start, &known.own, peer, reply);
+            start->survey_events |= events_for(start, &known.own, peer, reply);
             const bool is_added =
                 takeover_place(peer->description, known.own.description) == KEDGEPB__STANDING__PLACE__ADDED;
             has_learner |= is_added;
@@ -278,12 +277,12 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
         }
     }
     if (has_learner) { /* a third history that has none says nothing about its age */
-        start->survey_marks &= ~(unsigned)REPAIR_MARK_WARNED;
+        start->survey_events &= ~(unsigned)ON_WARNING;
     }
     facts->takeover = takeover_decide(&known);
     facts->pending = known.own.description->standing->pending;
-    if (facts->takeover.outcome == TAKEOVER_OVERTAKEN && !CANARY(OVERTAKEN_FORGOTTEN)) {
-        start->survey_marks |= REPAIR_MARK_OVERTAKEN;
+    if (facts->takeover.outcome == TAKEOVER_OVERTAKEN) {
+        start->survey_events |= ON_OVERTAKEN;
     }
     if (facts->takeover.outcome != TAKEOVER_JOIN) {
         return NULL;
@@ -305,8 +304,9 @@ int start_note_takeover(struct start *start)
         return 0;
     }
     start->subject = START_OF_DIRECTORY;
-    start->inspected = (start->survey_marks & ~start->facts.files.marks & REPAIR_MARK_LOST) == 0;
-    return start_set_marks(start, start->survey_marks);
+    start->inspected =
+        (start->survey_events & ON_LOSS) == 0 || marks_say(start->facts.files.marks, MEMBER_LOST_ENTRIES);
+    return start_note(start, start->survey_events);
 }
 
 /* --- joining ------------------------------------------------------------------------------------------------------ */

@@ -246,8 +246,7 @@ uint64_t takeover_replaced(const struct takeover_site *site)
 
 bool takeover_site_has_met_other(const struct takeover_site *site)
 {
-    return (site->marks &
-            (REPAIR_MARK_DISMISSED | REPAIR_MARK_CONFLICT | REPAIR_MARK_DIVERGED | REPAIR_MARK_OVERTAKEN)) != 0;
+    return marks_say(site->marks, MEMBER_MET_OTHER_HISTORY);
 }
 
 uint64_t *takeover_founders(const struct start_settings *settings, struct arena *arena)
@@ -312,7 +311,7 @@ struct recovery_choice recovery_choose(const struct takeover_site *site, const s
     struct survivors s = {.best = site->last};
     for (const struct kv_member *member = site->members; member < site->members + site->member_count; member++) {
         if (takeover_site_is_self(site, member)) {
-            s.available += !member->learner && site->last.index != 0 && (site->marks & REPAIR_MARK_DISMISSED) == 0;
+            s.available += !member->learner && site->last.index != 0 && !marks_say(site->marks, MEMBER_WAS_DISMISSED);
         } else {
             note_survivor(site, member, &s);
         }
@@ -327,8 +326,8 @@ struct recovery_choice recovery_choose(const struct takeover_site *site, const s
         {s.available > voters / 2 && voters > 1, {RECOVER_NOT_NEEDED, NULL}},
         {s.untrusted != NULL, {RECOVER_PEER_UNTRUSTED, s.untrusted}},
         {comparable && backups->has_successor, {RECOVER_SUPERSEDED, NULL}},
-        {(site->marks & REPAIR_MARK_OVERTAKEN) != 0, {RECOVER_OVERTAKEN, NULL}},
-        {(site->marks & REPAIR_MARK_HASH) != 0, {RECOVER_DATA_DIFFERED, NULL}},
+        {marks_say(site->marks, MEMBER_WAS_OVERTAKEN), {RECOVER_OVERTAKEN, NULL}},
+        {marks_say(site->marks, MEMBER_HASH_DIFFERS), {RECOVER_DATA_DIFFERED, NULL}},
         {comparable && backups->end_index > s.best.index, {RECOVER_FROM_BACKUPS, NULL}},
         {s.further != NULL, {RECOVER_ON_PEER, s.further}},
         {s.later != NULL, {RECOVER_PEER_WROTE_LATER, s.later}},

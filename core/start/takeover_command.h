@@ -16,7 +16,7 @@ struct takeover_site {
     uint64_t cluster_id, history, term;
     struct raft_position last; /* index 0 = the data is not usable */
     int64_t write_ms;
-    unsigned marks;
+    struct marks marks;
     struct takeover_file earlier; /* of the restore that this data belongs to */
 
     struct survey_reply *replies; /* of every known peer URL */

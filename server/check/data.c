@@ -182,15 +182,15 @@ static bool check_stopped(struct member *member)
 
 static void check_forcing(struct member *member, bool is_waived)
 {
-    unsigned marks;
+    struct marks marks;
     if (!member->config->force_new_cluster || !check_member_has_log(member->config) ||
-        repair_marks_read(member->repairs, &marks) != 0) {
+        marks_read(member->repairs, &marks) != 0) {
         return;
     }
     if (is_waived) {
         log_warn("--force-new-cluster would be ignored, because the restore has not served yet",
                  log_str("advice", "remove it"));
-    } else if ((marks & REPAIR_MARK_FORCED) != 0 && !member->config->repeat_force_new_cluster) {
+    } else if (marks_say(marks, MEMBER_WAS_FORCED) && !member->config->repeat_force_new_cluster) {
         log_warn("--force-new-cluster has taken effect already, and would be ignored", log_str("advice", "remove it"));
     } else {
         log_warn("--force-new-cluster would remove all other members from the cluster",

@@ -291,7 +291,7 @@ static void react(struct member *member, const Kedgepb__History *other, struct a
     const struct core_conflict conflict = core_history_conflict(member->core, other, arena);
     const struct takeover_verdict *verdict = &conflict.verdict;
     const struct log_field peer = log_hex("remote-peer-id", other->member_id);
-    if (repair_note_conflict(member->repairs, conflict.flags, member->config->self_heal != SELF_HEAL_OFF) &&
+    if (marks_note_conflict(member->repairs, conflict.flags, member->config->self_heal) &&
         repair_restart_allowed(REPAIR_REPLACE)) {
         if (verdict->outcome == TAKEOVER_OVERTAKEN) {
             log_error("the restore will not take effect", peer, log_str("error", takeover_explain(verdict, arena)));
@@ -336,7 +336,7 @@ static void removed_by(void *owner, struct bytes description)
     const Kedgepb__History *other =
         (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, description, &arena, NULL);
     if (other != NULL && core_is_dismissed_by(member->core, other, &arena) &&
-        repair_marks_set(member->repairs, REPAIR_MARK_DISMISSED) == 0 && repair_restart_allowed(REPAIR_REPLACE)) {
+        marks_note(member->repairs, NULL, ON_DISMISSAL) == 0 && repair_restart_allowed(REPAIR_REPLACE)) {
         log_warn("the cluster was recovered without this member; restarting to decide whether it joins",
                  log_hex("remote-peer-id", other->member_id));
         repair_restart_exec();

@@ -148,9 +148,9 @@ static const char *notice_header(const struct config *config, struct start *star
     const struct kv_member *listed = start->facts.survey.self;
     Kedgepb__HolderNotice notice = KEDGEPB__HOLDER_NOTICE__INIT;
     notice.history = description;
-    notice.diverged = (start->facts.files.marks & REPAIR_MARK_DIVERGED) != 0;
+    notice.diverged = marks_say(start->facts.files.marks, MEMBER_HAS_DIVERGED);
     notice.declines_place = listed != NULL && *listed->name == '\0' && start->facts.survey.quorum;
-    notice.replaceable = (start->facts.files.marks & REPAIR_MARK_WARNED) != 0 && config->self_heal != SELF_HEAL_OFF;
+    notice.replaceable = marks_say(start->facts.files.marks, MEMBER_WAS_WARNED) && config->self_heal != SELF_HEAL_OFF;
     notice.last_term = start->contents.last_term;
     notice.last_index = start->contents.last_index;
     notice.config_file = absolute(arena, config->config_file);
@@ -172,7 +172,7 @@ void peer_client_announce(const struct config *config, struct start *start)
     struct ask_request *requests = arena_alloc(arena, (start->reply_count + 1) * sizeof *requests);
     size_t count = 0;
     for (const struct survey_reply *reply = start->replies; reply < start->replies + start->reply_count; reply++) {
-        const bool may_differ = reply->status.history != files->history || (files->marks & REPAIR_MARK_DIVERGED) != 0;
+        const bool may_differ = reply->status.history != files->history || marks_say(files->marks, MEMBER_HAS_DIVERGED);
         if (reply->has_status && may_differ) {
             const char *lines =
                 arena_printf(arena, "%s%s", headers(arena, reply->cluster_id, files->self.node_id, 0), notice);

@@ -30,7 +30,7 @@ static struct {
     sigset_t mask;
 
     struct member *_Atomic member;
-    char mark_path[PATH_MAX]; /* of REPAIR_MARK_DATABASE, for the signal handler */
+    char mark_path[PATH_MAX]; /* of a corrupt database, for the signal handler */
     struct loop_timer *leave;
     bool leaving;
     char *_Atomic corruption; /* first report of a corrupt record */
@@ -126,7 +126,7 @@ void repair_restart_allow(struct member *member)
 {
     if (member != NULL && process.arguments != NULL) {
         snprintf(process.mark_path, sizeof process.mark_path, "%s/%s", member->member_dir,
-                 repair_mark_name(REPAIR_MARK_DATABASE));
+                 marks_explain(NULL, MEMBER_FOUND_CORRUPTION).file);
         lmdb_guard_on_corruption(restart_after_memory_fault);
     }
     process.member = process.arguments != NULL ? member : NULL;
@@ -156,15 +156,15 @@ bool repair_restart_allowed(enum repair_kind kind)
 }
 
 /* Without the mark, the next start would not know what to repair. The record matters less. */
-bool repair_restart_record(enum repair_kind kind, const char *reason)
+bool repair_restart_record(enum core_damage damage, const char *reason)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     const struct member *member = process.member;
-    if (member == NULL || !repair_restart_allowed(kind)) {
+    if (member == NULL || !repair_restart_allowed(marks_repair_for(damage))) {
         return false;
     }
     pthread_mutex_lock(&lock);
-    int error = repair_log_need(member->repairs, kind, member->id, member_wall_ms(), reason);
+    int error = marks_note_damage(member->repairs, damage, member->id, member_wall_ms(), reason);
     pthread_mutex_unlock(&lock);
     if (error != 0) {
         log_error("failed to record that the member needs a repair", log_str("data-dir", member->config->data_dir),
@@ -173,27 +173,28 @@ bool repair_restart_record(enum repair_kind kind, const char *reason)
     return error == 0;
 }
 
-static bool prepare(enum repair_kind kind, const char *reason)
+static bool prepare(enum core_damage damage, const char *reason)
 {
-    if (!repair_restart_record(kind, reason)) {
+    if (!repair_restart_record(damage, reason)) {
         return false;
     }
-    log_warn("restarting the member to repair it", log_str("kind", repair_kind_name(kind)), log_str("cause", reason));
+    log_warn("restarting the member to repair it", log_str("kind", repair_kind_name(marks_repair_for(damage))),
+             log_str("cause", reason));
     return true;
 }
 
-void repair_restart(enum repair_kind kind, const char *reason)
+void repair_restart(enum core_damage damage, const char *reason)
 {
-    if (prepare(kind, reason)) {
+    if (prepare(damage, reason)) {
         repair_restart_exec();
     }
 }
 
 /* For corruption that the member can survive briefly: it transfers leadership first, and restarts later. */
-static bool restart_after_transfer(enum repair_kind kind, const char *reason)
+static bool restart_after_transfer(enum core_damage damage, const char *reason)
 {
     const struct member *member = process.member;
-    if (member == NULL || process.leave == NULL || !prepare(kind, reason)) {
+    if (member == NULL || process.leave == NULL || !prepare(damage, reason)) {
         return false;
     }
     if (!process.leaving) {
@@ -223,19 +224,16 @@ char *repair_restart_take_corruption(void)
 void repair_restart_damaged(struct core_env *env, enum core_damage damage, const char *reason)
 {
     (void)env;
-    const struct member *member = process.member;
-    enum repair_kind kind = REPAIR_REPLACE;
-    const int error = member != NULL ? repair_log_classify(member->repairs, damage, &kind) : 0;
-    if (error != 0) {
-        log_fatal("failed to record a conflict with another history; make the data directory writable, and start the "
-                  "member again",
-                  log_str("data-dir", member->config->data_dir), log_str("cause", reason),
-                  log_str("error", error_text(error)));
-    }
-    if (kind != REPAIR_HASH && kind != REPAIR_DATABASE) {
-        repair_restart(kind, reason);
-    } else if (restart_after_transfer(kind, reason)) {
+    if (damage != CORE_DAMAGE_HASH && damage != CORE_DAMAGE_DATABASE) {
+        repair_restart(damage, reason);
+    } else if (restart_after_transfer(damage, reason)) {
         return;
+    }
+    if (damage == CORE_DAMAGE_DIVERGED || damage == CORE_DAMAGE_UNSEEN_WRITES) {
+        log_fatal(
+            "the member has writes that another history lacks; make sure that the data directory is writable, and "
+            "start the member again",
+            log_str("error", reason));
     }
     log_fatal("the member's data is corrupt", log_str("error", reason));
 }

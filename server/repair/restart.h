@@ -5,7 +5,7 @@
 
 #include "base/net/loop.h"
 #include "core/job.h"
-#include "core/member/repair_log.h"
+#include "core/member/marks.h"
 
 struct member;
 
@@ -26,13 +26,13 @@ void repair_restart_cancel(void);
 
 /* Records that a repair is needed, and restarts at once. Any thread. Returns only if restarts are not allowed: the
  * caller then exits with its own message. */
-void repair_restart(enum repair_kind kind, const char *reason);
+void repair_restart(enum core_damage damage, const char *reason);
 
 /* Whether a restart for this kind of repair is allowed. */
 bool repair_restart_allowed(enum repair_kind kind);
 /* Records that a repair is needed, so that the next start does it. False if restarts are not allowed, or the record
  * cannot be written. */
-bool repair_restart_record(enum repair_kind kind, const char *reason);
+bool repair_restart_record(enum core_damage damage, const char *reason);
 
 /* For backend_lmdb_config.corrupt_record. Keeps the first report for repair_restart_take_corruption. Any thread. */
 bool repair_restart_corrupt_record(const char *reason);

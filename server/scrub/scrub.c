@@ -63,7 +63,7 @@ static void follow_decision(struct scrub *self)
         /* The operator is advised to restart the member. That start must repair it, even if the page cache hides the
          * corruption. */
         if (decision == RESTART_WAIT_QUORUM && !self->marked) {
-            self->marked = repair_restart_record(REPAIR_DATABASE, report.corruption);
+            self->marked = repair_restart_record(CORE_DAMAGE_DATABASE, report.corruption);
         }
         arena_free(&arena);
     }
@@ -108,7 +108,7 @@ static void handle_clean(struct scrub *self)
     core_database_intact(self->member->core);
     wal_hold_complete(self->member->wal, core_restart_decision(self->member->core) != RESTART_NOT_NEEDED);
     if (self->marked && core_restart_decision(self->member->core) == RESTART_NOT_NEEDED) {
-        self->marked = repair_marks_clear(self->member->repairs, REPAIR_MARK_DATABASE) != 0;
+        self->marked = marks_note(self->member->repairs, NULL, ON_DATABASE_VERIFIED) != 0;
     }
     core_compare_hash(self->member->core);
     loop_again(self->member->loop);

@@ -12,7 +12,7 @@
 
 static const char *mark_path(struct member *member)
 {
-    return arena_printf(&member->arena, "%s/%s", member->member_dir, repair_mark_name(REPAIR_MARK_FORCED));
+    return arena_printf(&member->arena, "%s/%s", member->member_dir, marks_explain(NULL, MEMBER_WAS_FORCED).file);
 }
 
 /* A restart for a repair has the same arguments, but no agent has decided on it. It relies on the mark, so a second
@@ -23,7 +23,7 @@ void force_flag_rearm(struct member *member)
         dir_has_locked_file(member->wal_dir)) {
         return;
     }
-    const int error = repair_marks_clear(member->repairs, REPAIR_MARK_FORCED);
+    const int error = marks_note(member->repairs, NULL, ON_FORCE_RELEASED);
     if (error != 0) {
         refuse_start("cannot repeat --force-new-cluster", mark_path(member), error_text(error), "remove that file");
     }

@@ -128,7 +128,7 @@ static void take_listed_urls(struct start *start, const struct kv *kv)
 static int open_backend(struct start *start, bool create, struct kv **kv, char **reason)
 {
     struct member *member = member_of(start);
-    const bool marked = (start->facts.files.marks & REPAIR_MARK_DATABASE) != 0;
+    const bool marked = marks_say(start->facts.files.marks, MEMBER_FOUND_CORRUPTION);
     notify_busy(true);
     take_ids(start);
     /* A fault while opening the database marks it as corrupt and restarts the member, but only once. */
@@ -167,7 +167,7 @@ static int convert(struct start *start, char **reason)
 {
     const struct member *member = member_of(start);
     /* A repair converts kedge's own spare copy, and must not undo an `auth enable` that followed the migration. */
-    const bool repairs = (start->facts.files.marks & REPAIR_MARK_REPLAYED) != 0;
+    const bool repairs = marks_say(start->facts.files.marks, MEMBER_REPLAYED);
     const struct convert_config settings = {.snap_dir = member->snap_dir,
                                             .db_path = member->db_path,
                                             .backend_path = member->backend_path,
@@ -512,18 +512,10 @@ bool host_open_data(struct member *member)
 
 /* --- a removed member --------------------------------------------------------------------------------------------- */
 
-/* Errors are ignored: without the mark, the next start finds out again. */
-void host_note_removal(struct member *member)
-{
-    if (member->config->self_heal != SELF_HEAL_OFF) {
-        (void)repair_marks_set(member->repairs, REPAIR_MARK_REMOVED);
-    }
-}
-
 bool host_can_rejoin(struct member *member)
 {
-    unsigned marks;
-    if (repair_marks_read(member->repairs, &marks) != 0 || (marks & REPAIR_MARK_REMOVED) == 0) {
+    struct marks marks;
+    if (marks_read(member->repairs, &marks) != 0 || !marks_say(marks, MEMBER_WAS_REMOVED)) {
         return false;
     }
     struct starting starting = {.member = member, .start = {.host = &host, .settings = host_settings(member)}};

@@ -14,8 +14,6 @@ void host_take_initial_cluster(struct config *config, struct start_settings *set
  * before. Waits for peers without a time limit. Exits with advice if the member must not start. */
 bool host_open_data(struct member *member);
 
-/* Call when the running member is removed. The next start then asks the peers whether they have added a replacement. */
-void host_note_removal(struct member *member);
 /* Call after a removed member has stopped serving. True if a restart would bring it back under a new ID. */
 bool host_can_rejoin(struct member *member);
 

@@ -80,7 +80,7 @@ const char *verdict_problem(const struct start *start)
         if (start_is_about_restore(start->decision.reason)) {
             return problem_of_restore(start);
         }
-        if ((files->marks & REPAIR_MARK_DIVERGED) != 0) {
+        if (marks_say(files->marks, MEMBER_HAS_DIVERGED)) {
             return "this member has another history than the other members";
         }
         return files->etcd_backend && !files->has_wal ? "cannot convert the etcd database"
@@ -211,7 +211,7 @@ static const char *remove_database(struct member *member, bool has_spare)
 
 static bool has_other_history(const struct start *start)
 {
-    return start->facts.survey.foreign || (start->facts.files.marks & REPAIR_MARK_DIVERGED) != 0 ||
+    return start->facts.survey.foreign || marks_say(start->facts.files.marks, MEMBER_HAS_DIVERGED) ||
            start->decision.reason == START_UNPROVEN_CLUSTER || start_is_about_restore(start->decision.reason);
 }
 

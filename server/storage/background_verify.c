@@ -13,7 +13,7 @@ static __attribute__((noreturn)) void refuse(const struct background_verify *che
 {
     index_cache_file_remove(check->snap_dir);
     if (corrupt) {
-        repair_restart(REPAIR_DATABASE, reason);
+        repair_restart(CORE_DAMAGE_DATABASE, reason);
     }
     refuse_start("failed to open the database", check->path, reason,
                  corrupt ? check->advice : "start the member again");

@@ -129,7 +129,7 @@ const char *site_open_backups(const struct site *site, struct destination *out)
 
 bool site_is_dismissed(const struct site *site)
 {
-    return (site->found.marks & REPAIR_MARK_DISMISSED) != 0;
+    return marks_say(site->found.marks, MEMBER_WAS_DISMISSED);
 }
 
 bool site_is_in_backup(const struct site *site, const struct backup_manifest *backup)
@@ -199,8 +199,7 @@ void site_survey(struct site *site)
                                          .last = old->problem == NULL ? old->last : (struct raft_position){0},
                                          .write_ms = old->write_ms,
                                          .replies = arena_alloc(site->arena, MAX_URLS * sizeof(struct survey_reply))};
-    (void)repair_marks_read(&(struct repair_log){.fs = wal_fs_posix(), .data_dir = config->data_dir},
-                            &site->found.marks);
+    (void)marks_read(&(struct repair_log){.fs = wal_fs_posix(), .data_dir = config->data_dir}, &site->found.marks);
     (void)takeover_file_read(wal_fs_posix(), arena_printf(site->arena, "%s/member/snap", config->data_dir), 0,
                              &site->found.earlier);
     peer_urls_add_members(&urls, old->members, old->member_count);

@@ -11,7 +11,7 @@
 #include "cmd/kedgeutl/export/export_files.h"
 #include "core/member/etcd_version.h"
 #include "core/member/history_file.h"
-#include "core/member/repair_log.h"
+#include "core/member/marks.h"
 #include "raft/wal/wal.h"
 #include "server/storage/generation.h"
 #include "snapshot/input.h"
@@ -49,29 +49,20 @@ static int fail(struct export *e, const char *path, char *reason)
 static int check_marks(struct export *e)
 {
     const struct repair_log log = {.fs = wal_fs_posix(), .data_dir = e->call->args[0]};
-    unsigned marks = 0;
-    int error = repair_marks_read(&log, &marks);
+    struct marks marks;
+    int error = marks_read(&log, &marks);
     if (error != 0) {
         return cli_fail(CLI_ERROR, "cannot read %s/member: %s", log.data_dir, error_text(error));
     }
-    static const struct {
-        enum repair_mark mark;
-        const char *meaning;
-    } refusals[] = {
-        {REPAIR_MARK_LOST, "has lost entries that it had acknowledged, so it must never vote under its ID again"},
-        {REPAIR_MARK_DIVERGED, "has writes that its peers lack"},
-        {REPAIR_MARK_HASH, "has a database that differs from the majority's"},
-    };
-    for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++) {
-        if ((marks & refusals[i].mark) != 0) {
-            return cli_fail(CLI_ERROR,
-                            "this member %s (%s/member/%s). Run `kedgectl member replace NAME` against another member, "
-                            "and start etcd with an empty data directory. If no other member is left, make a new "
-                            "cluster from this directory with `kedgeutl snapshot restore`, and export that",
-                            refusals[i].meaning, log.data_dir, repair_mark_name(refusals[i].mark));
-        }
+    if (!marks_say(marks, MEMBER_IS_UNFIT_FOR_ETCD)) {
+        return CLI_OK;
     }
-    return CLI_OK;
+    const struct mark_text mark = marks_explain(&marks, MEMBER_IS_UNFIT_FOR_ETCD);
+    return cli_fail(CLI_ERROR,
+                    "this member %s (%s/member/%s). Run `kedgectl member replace NAME` against another member, "
+                    "and start etcd with an empty data directory. If no other member is left, make a new "
+                    "cluster from this directory with `kedgeutl snapshot restore`, and export that",
+                    mark.meaning, log.data_dir, mark.file);
 }
 
 /* Opening verifies the whole database. Waits up to --timeout if a running member holds its lock. */

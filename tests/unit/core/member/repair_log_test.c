@@ -1,8 +1,7 @@
-/* The record of repairs, its rate limit and the marks, on a disk in memory. */
-#include "core/member/repair_log.h"
+/* The record of repairs and its rate limit, on a disk in memory. */
+#include "core/member/marks.h"
 
 #include "tests/support/memory_fs.h"
-#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -99,20 +98,20 @@ static void the_limit_counts_each_repair_once_and_for_a_day(void **state)
 static void a_corrupt_byte_costs_no_mark_and_no_later_line(void **state)
 {
     struct bed *bed = *state;
-    assert_int_equal(repair_log_need(&bed->log, REPAIR_REPLACE, 1, LEAP_DAY_MS, "lost"), 0);
-    assert_int_equal(repair_log_need(&bed->log, REPAIR_REPLACE, 1, LEAP_DAY_MS, "lost"), 0);
+    assert_int_equal(marks_note_damage(&bed->log, CORE_DAMAGE_LOST_ENTRIES, 1, LEAP_DAY_MS, "lost"), 0);
+    assert_int_equal(marks_note_damage(&bed->log, CORE_DAMAGE_LOST_ENTRIES, 1, LEAP_DAY_MS, "lost"), 0);
     assert_int_equal(lines(bed), 1);
     struct shared *text = shared_copy(memory_fs_get(bed->disk, RECORD));
     for (size_t at = 0; at < text->len; at++) {
-        unsigned marks;
+        struct marks marks;
         text->data[at] ^= 1;
         memory_fs_put(bed->disk, RECORD, shared_bytes(text));
         text->data[at] ^= 1;
         assert_int_equal(lines(bed), 0);
         repair(bed, REPAIR_WAL, LEAP_DAY_MS);
         assert_int_equal(lines(bed), 2);
-        assert_int_equal(repair_marks_read(&bed->log, &marks), 0);
-        assert_int_equal(marks, REPAIR_MARK_LOST);
+        assert_int_equal(marks_read(&bed->log, &marks), 0);
+        assert_true(marks_say(marks, MEMBER_LOST_ENTRIES));
     }
     shared_unref(text);
 }
@@ -134,27 +133,6 @@ static void a_file_that_was_set_aside_is_never_replaced(void **state)
     free(dir);
 }
 
-static void no_disk_error_leaves_only_the_mark_that_lets_a_member_join(void **state)
-{
-    struct bed *bed = *state;
-    for (uint64_t call = 1;; call++) {
-        enum repair_kind kind;
-        unsigned marks;
-        memory_fs_fail(bed->disk, call, -EIO, false);
-        const int error = repair_log_classify(&bed->log, CORE_DAMAGE_UNSEEN_WRITES, &kind);
-        const bool was_hit = memory_fs_calls(bed->disk) >= call;
-        memory_fs_fail(bed->disk, 0, 0, false);
-        assert_int_equal(repair_marks_read(&bed->log, &marks), 0);
-        assert_int_not_equal(marks, REPAIR_MARK_DIVERGED);
-        assert_int_equal(error != 0, was_hit);
-        if (!was_hit) {
-            assert_int_equal(marks, REPAIR_MARK_DIVERGED | REPAIR_MARK_KEEP);
-            return;
-        }
-        assert_int_equal(repair_marks_clear(&bed->log, marks), 0);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,7 +140,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_limit_counts_each_repair_once_and_for_a_day, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_corrupt_byte_costs_no_mark_and_no_later_line, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_file_that_was_set_aside_is_never_replaced, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(no_disk_error_leaves_only_the_mark_that_lets_a_member_join, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

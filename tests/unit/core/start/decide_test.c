@@ -35,7 +35,7 @@ static struct start_files draw_files(struct sample *s)
     const bool unused = has_wal && !has_keys && one_in(s, 4);
     const bool restored = has_wal && one_in(s, 3);
     const uint64_t mixup = one_in(s, 20) ? random_below(&s->random, START_OTHER_HISTORY + 1) : START_NO_MIXUP;
-    return (struct start_files){.marks = (unsigned)random_next(&s->random),
+    return (struct start_files){.marks = {(unsigned)random_next(&s->random)},
                                 .damage = damage,
                                 .mixup = (enum start_mixup)mixup,
                                 .unused = unused,
@@ -146,7 +146,7 @@ static const char *broken_rule_of_joining(const struct start_facts *f, struct st
     const bool gives_up_data = d.action == START_JOIN && f->files.damage != START_EMPTY;
     const bool as_learner = f->survey.awaited && f->survey.quorum;
     const bool for_restore = f->takeover.outcome == TAKEOVER_JOIN && f->survey.expected;
-    const bool is_warned = (f->files.marks & REPAIR_MARK_WARNED) != 0;
+    const bool is_warned = marks_say(f->files.marks, MEMBER_WAS_WARNED);
     const struct rule rules[] = {
         {gives_up_data && !as_learner && !for_restore, "data is given up only for a confirmed learner or a restore"},
         {gives_up_data && for_restore && !f->survey.quorum && !f->place_is_free,
@@ -201,9 +201,9 @@ static const char *broken_rule(const struct start_facts *f, struct start_decisio
          "no history starts without the bootstrap file"},
         {d.action == START_USE_SPARE && (survey_has_helper(&f->survey) && !f->survey.foreign),
          "a copy without checksums is never preferred to a peer"},
-        {d.action == START_ASK_REPLACEMENT && (f->files.marks & REPAIR_MARK_DIVERGED) != 0,
+        {d.action == START_ASK_REPLACEMENT && marks_say(f->files.marks, MEMBER_HAS_DIVERGED),
          "only an operator gives up writes that the others lack"},
-        {d.action == START_RESUME && (f->files.marks & (REPAIR_MARK_DISMISSED | REPAIR_MARK_OVERTAKEN)) != 0,
+        {d.action == START_RESUME && marks_say(f->files.marks, MEMBER_WAS_DISMISSED | MEMBER_WAS_OVERTAKEN),
          "a member that was dismissed or overtaken does not run"},
         {d.action == START_FORCE && !start_forces(f->settings, f->files.marks), "forcing takes effect once"},
         {d.action == START_REFUSE && (d.advice == 0 || d.reason == START_NO_REASON),

@@ -240,7 +240,7 @@ static void test_any_peer_that_hears_the_old_id_vetoes_a_replacement(void **stat
     assert_int_equal(run_after(1000), START_READY);
     assert_int_equal(w.peers[1].replacements, 1);
     assert_int_equal(w.m.start.contents.metadata.node_id, NEW_ID);
-    assert_true(w.m.start.facts.files.marks & REPAIR_MARK_PROMOTE);
+    assert_true(marks_say(w.m.start.facts.files.marks, MEMBER_PROMOTES_SELF));
 }
 
 static void test_a_member_does_not_join_on_the_word_of_a_minority(void **state)
@@ -267,7 +267,7 @@ static void test_a_peer_is_preferred_to_a_replay(void **state)
     assert_int_equal(run_after(11000), START_READY);
     assert_int_equal(w.m.start.contents.first_index, 1);
     assert_int_equal(w.m.start.contents.hard_state.commit, LAST_INDEX);
-    assert_true(w.m.start.facts.files.marks & REPAIR_MARK_REPLAYED);
+    assert_true(marks_say(w.m.start.facts.files.marks, MEMBER_REPLAYED));
     assert_int_equal(count_set_aside(".wal"), 1);
 }
 
@@ -321,7 +321,7 @@ static void test_peers_are_found_in_checkpoint_files(void **state)
 
 static void mark_lost(const char *cause)
 {
-    assert_int_equal(repair_log_need(&w.settings.log, REPAIR_REPLACE, SELF, 0, cause), 0);
+    assert_int_equal(marks_note_damage(&w.settings.log, CORE_DAMAGE_LOST_ENTRIES, SELF, 0, cause), 0);
 }
 
 static void test_lost_entries_bind_without_repairs_too(void **state)
@@ -371,9 +371,7 @@ static void test_writes_that_the_others_lack_are_not_given_up_automatically(void
 {
     (void)state;
     write_wal(2, OURS);
-    enum repair_kind kind;
-    assert_int_equal(repair_log_classify(&w.settings.log, CORE_DAMAGE_DIVERGED, &kind), 0);
-    assert_int_equal(kind, REPAIR_REPLACE);
+    assert_int_equal(marks_note(&w.settings.log, NULL, ON_DIVERGENCE), 0);
     w.settings.self_heal = SELF_HEAL_REPLACE;
     assert_stopped(run(), START_REFUSED, START_FOREIGN_CLUSTER);
     assert_int_equal(w.peers[0].replacements + w.peers[1].replacements, 0);
