@@ -344,9 +344,11 @@ circles: all ## files of a folder that use each other in a circle
 manifests: ## deploy/kubernetes, looked at with Kubernetes' own code (needs Go 1.26; skipped without)
 	@tests/lint/manifests
 
-structure: ## check includes, directories, references, links and the list of etcd's known bugs
+structure: ## check includes, directories, marks, quorums, references, links and the list of etcd's known bugs
 	@tests/lint/structure_test
 	@tests/lint/structure .
+	@tests/lint/owners_test
+	@tests/lint/owners .
 	@tests/lint/references_test
 	@tests/lint/references .
 	@tests/lint/links_test

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/failpoint.h"
+#include "core/quorum.h"
 
 #define ARENA_AT_ONCE ((size_t)256 * 1024)
 #define SPENT_BLOCKS 32
@@ -26,7 +27,7 @@ static bool is_backpressured(struct core *core)
            watch_backlog_bytes(core->hub) > CORE_MAX_PENDING_BYTES || kv_cluster_too_new(core->kv);
 }
 
-/* If most clocks are behind this member's, its own is the wrong one. */
+/* If most clocks are behind this member's, its own is the wrong one. A learner's clock is as good as any. */
 static bool has_slow_clock(void *arg, uint64_t request_id)
 {
     struct core *core = arg;
@@ -39,7 +40,7 @@ static bool has_slow_clock(void *arg, uint64_t request_id)
             is_proposer_behind |= (members[i].id & 0xffff) == request_id >> 48; /* see core_next_id */
         }
     }
-    return is_proposer_behind && behind <= count / 2;
+    return is_proposer_behind && !quorum_is_met(behind, count);
 }
 
 /* Starts to apply the next entry. False if there is none, apply is paused, or it must be read from the WAL first. */

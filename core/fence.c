@@ -4,6 +4,7 @@
 #include "base/canary.h"
 #include "base/pb/pb.h"
 #include "core/core_impl.h"
+#include "core/quorum.h"
 #include "kv/auth/auth.h"
 #include "kv/lease/lease.h"
 #include "kv/usage/volume.h"
@@ -29,7 +30,7 @@ static bool has_quorum(const struct core *core)
             !members[i].learner && (members[i].id == core->leader ||
                                     (members_active_since(core, members[i].id) != 0 && !propose_is_held(core)));
     }
-    return connected > kv_voter_count(core->kv) / 2;
+    return quorum_is_met(connected, kv_voter_count(core->kv));
 }
 
 /* --- the identity ------------------------------------------------------------------------------------------------- */

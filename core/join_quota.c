@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/pb/wire.h"
 #include "base/text/human.h"
+#include "core/quorum.h"
 #include "kv/usage/storage_quota.h"
 #include <inttypes.h>
 
@@ -161,7 +162,7 @@ static void end_round(struct core *core)
         join->round.largest = join->known.largest; /* the voter that had it may be the silent one */
     }
     /* Otherwise one member with too large a quota would lift everyone's. */
-    const bool is_majority = (join->round.no_larger + 1) * 2 > join->call_count + 1;
+    const bool is_majority = quorum_is_met(join->round.no_larger + 1, join->call_count + 1);
     if (is_majority && !join->outgrown && !is_learner(core)) {
         join->round.largest = kv_stats(core->kv).quota_bytes;
     }

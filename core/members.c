@@ -6,6 +6,7 @@
 #include "core/core_impl.h"
 
 #include "base/check.h"
+#include "core/quorum.h"
 #include "kv/cluster/learners.h"
 #include "kv/cluster/members_json.h"
 #include "raft/codec.h"
@@ -46,7 +47,7 @@ static struct voters voters_without(const struct core *core, uint64_t id)
 
 static bool started_quorum(struct voters voters)
 {
-    return voters.started >= voters.count / 2 + 1;
+    return quorum_is_met(voters.started, voters.count);
 }
 
 /* A host without a peer transport has no connections. */
@@ -92,7 +93,7 @@ static int may_add(const struct core *core, bool learner)
     if (!learner && !second && !started_quorum(after)) {
         return ERR_NOT_ENOUGH_STARTED_MEMBERS;
     }
-    if (voters.count > 1 && connected_voters(core) < (voters.count + 1) / 2 + 1) {
+    if (voters.count > 1 && connected_voters(core) < quorum_needed_to_add(voters.count)) {
         return ERR_UNHEALTHY;
     }
     return 0;
@@ -114,7 +115,7 @@ static int may_remove(const struct core *core, uint64_t id)
     if (!core->config.strict_reconfig || down) {
         return 0;
     }
-    return connected_voters(core) - 1 < 1 + (voters.count - 1) / 2 ? ERR_UNHEALTHY : 0;
+    return quorum_is_met(connected_voters(core) - 1, voters.count - 1) ? 0 : ERR_UNHEALTHY;
 }
 
 /* mayPromoteMember. The member must be in Raft's configuration. Apply checks whether it is a learner. */

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/pb/pb.h"
+#include "core/quorum.h"
 #include "kv/mvcc/txn_mixed.h"
 #include "kv/raft_internal.pb-c.h"
 #include "kv/usage/quota.h"
@@ -456,6 +457,7 @@ static bool reached_since(struct core *core, uint64_t id, uint64_t since_ms)
     return active != 0 && active < since_ms;
 }
 
+/* This selects the text of a timeout, so it counts learners, as etcd does. */
 static bool quorum_reached_since(struct core *core, uint64_t since_ms)
 {
     size_t count, reached = 0;
@@ -463,7 +465,7 @@ static bool quorum_reached_since(struct core *core, uint64_t since_ms)
     for (size_t i = 0; i < count; i++) {
         reached += reached_since(core, members[i].id, since_ms);
     }
-    return reached >= count / 2 + 1;
+    return quorum_is_met(reached, count);
 }
 
 /* Chooses among etcd's errors for a proposal that timed out (errors.tsv). */

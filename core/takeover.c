@@ -3,6 +3,7 @@
 
 #include "base/canary.h"
 #include "base/text/escape.h"
+#include "core/quorum.h"
 #include "kv/cluster/lineage.h"
 
 #define MAX_AGE_MS (INT64_MAX >> 2)
@@ -173,8 +174,8 @@ static const char *missing_voter(const Kedgepb__History *own, const Kedgepb__His
 /* Whether a quorum of the old voters can stay out while the restore gets its majority from hosts that were removed. */
 static bool leaves_quorum(const Kedgepb__History *own, const Kedgepb__History *restore)
 {
-    const uint32_t quorum = own->voters / 2 + 1, dispensable = (restore->voters - 1) / 2;
-    return own->voters > quorum && dispensable >= quorum;
+    return quorum_can_spare(1, own->voters) &&
+           (restore->voters == 0 || quorum_is_met(quorum_tolerance(restore->voters), own->voters));
 }
 
 /* A recovery continues one history. It is no decision against another restore that stands, unless it knew of one. */

@@ -39,7 +39,9 @@ void volume_free(struct volume *volume)
 
 void volume_allow_forcing(struct volume *volume)
 {
-    memory_fs_lose(volume->disk, HOST_DATA_DIR "/member/repair-forced");
+    char *path = mem_printf(HOST_DATA_DIR "/member/%s", marks_explain(NULL, MEMBER_WAS_FORCED).file);
+    memory_fs_lose(volume->disk, path);
+    free(path);
 }
 
 uint64_t volume_applied_index(const struct volume *volume)

@@ -2,6 +2,7 @@
 #include "core/health/cluster_view.h"
 
 #include "base/text/escape.h"
+#include "core/quorum.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -197,7 +198,7 @@ struct cluster_view view_of(struct arena *arena, const struct diagnosis_member *
         view.voters += !member->learner;
         view.newest_applied = vitals->applied > view.newest_applied ? vitals->applied : view.newest_applied;
     }
-    view.quorum = view.voters / 2 + 1;
+    view.quorum = quorum_size(view.voters);
     view_each(member, &view)
     {
         find_presence(&view, member);

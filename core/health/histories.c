@@ -4,6 +4,7 @@
 #include "base/text/escape.h"
 #include "base/text/human.h"
 #include "base/text/shell.h"
+#include "core/quorum.h"
 #include "core/takeover.h"
 #include "kv/cluster/lineage.h"
 #include <inttypes.h>
@@ -41,7 +42,7 @@ static void add_to_side(struct history_side *side, const Kedgepb__History *membe
         side->members[at] = side->members[at - 1];
     }
     side->members[at] = member;
-    side->has_quorum |= member->has_leader || side->count > side->members[0]->voters / 2;
+    side->has_quorum |= member->has_leader || quorum_is_met(side->count, side->members[0]->voters);
 }
 
 static void add(struct arena *arena, struct histories *histories, const Kedgepb__History *member, size_t capacity)
@@ -395,7 +396,7 @@ const char *histories_waiting(struct arena *arena, const Kedgepb__History *resto
 {
     return arena_printf(arena, "%s was restored to revision %" PRId64 ", and waits until %u of the %u members run.",
                         printable(arena, restored->name), restored->standing->restored_revision,
-                        restored->voters / 2 + 1, restored->voters);
+                        quorum_size(restored->voters), restored->voters);
 }
 
 const char *histories_waiting_advice(struct arena *arena, const Kedgepb__History *restored)

@@ -1,5 +1,6 @@
 /* Rules for the leader, for members that do not respond, and for the connections between members. */
 #include "core/health/rules.h"
+#include "core/quorum.h"
 
 #define CONNECTING_MS 5000 /* after its start, a member needs a moment to connect to its peers */
 #define ELECTION_MS 3000   /* an election or a leadership transfer normally ends within this time */
@@ -373,7 +374,7 @@ static void explain_no_leader(struct report *report, struct broken_links *broken
     const struct cluster_view *view = report->view;
     const struct member_set absent = view_select(view, is_absent_voter), slow = view_select(view, voter_has_slow_disk);
     struct outage outage;
-    if (view->voters - absent.count < view->quorum) {
+    if (!quorum_can_spare(absent.count, view->voters)) {
         const char *advice = network_advice(view, absent);
         report_no_leader(report, absent,
                          view_printf(view, "%s %s not answering, and a quorum needs %zu of %zu members.",
@@ -386,7 +387,7 @@ static void explain_no_leader(struct report *report, struct broken_links *broken
         return; /* a quorum runs and refuses the caller, so whether it has a leader is unknown */
     } else if (take_outage(broken, &outage)) {
         report_outages_without_leader(report, broken, outage);
-    } else if (view->voters - absent.count - slow.count < view->quorum) {
+    } else if (!quorum_can_spare(absent.count + slow.count, view->voters)) {
         report->slow_disks_reported = true;
         report_no_leader(report, slow, view_printf(view, "the disk is stalled on %s.", view_names(view, slow)),
                          "check these disks: dmesg, iostat -x");
@@ -402,7 +403,7 @@ static void explain_no_leader(struct report *report, struct broken_links *broken
 static bool leader_lost_quorum(const struct cluster_view *view)
 {
     const struct member_view *leader = view_member(view, view->leader);
-    if (leader == NULL || view->voters - view_select(view, is_absent_voter).count >= view->quorum) {
+    if (leader == NULL || quorum_can_spare(view_select(view, is_absent_voter).count, view->voters)) {
         return false;
     }
     bool proven = leader->vitals->n_links > 0;

@@ -2,6 +2,7 @@
 #include "core/health/rules.h"
 
 #include "base/text/human.h"
+#include "core/quorum.h"
 
 #include <inttypes.h>
 
@@ -61,7 +62,7 @@ static void check_writes(struct report *report)
     const struct cluster_view *view = report->view;
     const struct member_set disks = view_select(view, voter_has_slow_disk), nobody = view_select(view, NULL);
     const Kedgepb__Flood *flood = view_busiest(view);
-    bool quorum_is_slow = view->voters - disks.count < view->quorum;
+    bool quorum_is_slow = !quorum_can_spare(disks.count, view->voters);
     bool flooded = flood != NULL && flood->writes_per_s >= FLOOD_WRITES_PER_S;
     double ms = slowest_write_ms(view);
     if (view->leader == 0 || ms < (quorum_is_slow ? SLOW_WRITE_ON_DISK_MS : SLOW_WRITE_MS)) {

@@ -3,6 +3,7 @@
 
 #include "base/text/human.h"
 #include "core/health/flood.h"
+#include "core/quorum.h"
 #include "kv/rpc.pb-c.h"
 #include "kv/usage/traffic.h"
 #include <inttypes.h>
@@ -47,7 +48,7 @@ void check_files(struct report *report)
     if (members.count == 0) {
         return;
     }
-    bool others_serve = view->leader != 0 && view->voters >= view->quorum + members.count;
+    bool others_serve = view->leader != 0 && quorum_can_spare(members.count, view->voters);
     mark_explained(members);
     Kedgepb__Finding *finding = report_finding(
         report, FINDING_FILES_MISSING, members,

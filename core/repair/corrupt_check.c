@@ -3,6 +3,7 @@
 #include "core/core_impl.h"
 
 #include "base/check.h"
+#include "core/quorum.h"
 
 /* --- raising alarms, one at a time -------------------------------------------------------------------------------- */
 
@@ -254,7 +255,7 @@ static void alarm_minority(struct core *core, const struct kv_hash_result *own)
 {
     struct corrupt_check *check = &core->corrupt_check;
     const struct peer_hashes *peers = &check->compactions.peers;
-    size_t quorum = (peers->count + 1) / 2 + 1;
+    const size_t quorum = quorum_size(peers->count + 1); /* with learners, as in etcd */
     bool own_good = with_hash(check, own, own->hash) >= quorum, any = own_good;
     for (size_t i = 0; i < peers->count; i++) {
         any |= same_compaction(&peers->peers[i], own) && with_hash(check, own, peers->peers[i].result.hash) >= quorum;

@@ -3,6 +3,7 @@
 #include "core/core_impl.h"
 
 #include "base/canary.h"
+#include "core/quorum.h"
 #include "kv/cluster/provenance.h"
 
 static bool is_voter(const struct core *core, uint64_t id)
@@ -13,7 +14,7 @@ static bool is_voter(const struct core *core, uint64_t id)
 
 static size_t quorum(const struct core *core)
 {
-    return kv_voter_count(core->kv) / 2 + 1;
+    return quorum_size(kv_voter_count(core->kv));
 }
 
 static bool same_range(const struct kv_hash_result *a, const struct kv_hash_result *b)

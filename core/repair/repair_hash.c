@@ -6,6 +6,7 @@
 #include "core/core_impl.h"
 
 #include "base/check.h"
+#include "core/quorum.h"
 #include "kv/cluster/inherited_alarms.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -85,7 +86,8 @@ static bool was_downloaded(const struct core *core)
 static void report_difference(struct core *core, const struct repair_evidence *evidence)
 {
     struct repair_hash *state = &core->repair.hash;
-    CHECK(repair_enabled(core) && evidence->refuted && evidence->majority_count > kv_voter_count(core->kv) / 2,
+    CHECK(repair_enabled(core) && evidence->refuted &&
+              quorum_is_met(evidence->majority_count, kv_voter_count(core->kv)),
           "law 9: intact data is replaced only against a quorum");
     const struct kv_hash_result own = state->own.hash, majority = evidence->majority->result;
     const enum repair_relation relation = repair_relation(core, evidence->majority);

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "core/core_impl.h"
 
+#include "core/quorum.h"
 #include "kv/cluster/learners.h"
 #include "kv/cluster/replacements.h"
 
@@ -67,17 +68,6 @@ static bool has_same_urls(const struct repair_replace *replace, const struct kv_
     return member->peer_url_count == replace->peer_url_count && shared_urls(replace, member) == member->peer_url_count;
 }
 
-static bool others_are_quorum(const struct core *core, uint64_t id)
-{
-    size_t count, voters = 0, others = 0;
-    const struct kv_member *members = kv_members(core->kv, &count);
-    for (size_t i = 0; i < count; i++) {
-        voters += !members[i].learner;
-        others += !members[i].learner && members[i].id != id;
-    }
-    return others > voters / 2;
-}
-
 /* The checks that need no linearizable read. They come first, because without a quorum that read would time out. */
 static struct obstacle check_request(const struct core *core, const struct core_replacement *replacement)
 {
@@ -87,7 +77,8 @@ static struct obstacle check_request(const struct core *core, const struct core_
     if (replacement->peer_url_count == 0) {
         return declined("the request has no peer URLs");
     }
-    if (kv_member(core->kv, replacement->old_id) != NULL && !others_are_quorum(core, replacement->old_id)) {
+    const struct kv_member *old = kv_member(core->kv, replacement->old_id);
+    if (old != NULL && !quorum_can_spare(!old->learner, kv_voter_count(core->kv))) {
         return declined("the other members are too few for a quorum, so they cannot remove the old member");
     }
     if (core->leader == RAFT_NONE) {
@@ -122,7 +113,7 @@ static struct obstacle check_removal(const struct core *core, const struct kv_me
         voters += !other->learner;
         connected += !other->learner && members_connected(core, other->id);
     }
-    if (connected <= voters / 2) {
+    if (!quorum_is_met(connected, voters)) {
         return later("too many other members are unreachable");
     }
     if (learners >= kv_max_learners(core->kv)) {

@@ -4,6 +4,7 @@
 #include "base/canary.h"
 #include "base/check.h"
 #include "base/text/human.h"
+#include "core/quorum.h"
 
 #define STATUS_PATH "/kedge/repair/status"
 #define TIMEOUT_ELECTIONS 2
@@ -31,7 +32,6 @@ static uint64_t needed_bytes(const struct restart_facts *facts)
 enum restart_decision restart_decide(const struct restart_facts *facts)
 {
     const bool repairs_locally = facts->wal_complete || facts->host.has_spare;
-    const unsigned quorum = facts->voters / 2 + 1;
     if (!facts->host.allowed) {
         return RESTART_DISABLED;
     }
@@ -50,10 +50,10 @@ enum restart_decision restart_decide(const struct restart_facts *facts)
     if (facts->sources == 0 && !repairs_locally) {
         return RESTART_WAIT_SOURCE;
     }
-    if (!facts->is_voter || facts->voters == 1 || facts->available >= quorum) {
+    if (!facts->is_voter || facts->voters == 1 || quorum_is_met(facts->available, facts->voters)) {
         return RESTART_NOW;
     }
-    return facts->available + facts->yielding >= quorum ? RESTART_WAIT_TURN : RESTART_WAIT_QUORUM;
+    return quorum_is_met(facts->available + facts->yielding, facts->voters) ? RESTART_WAIT_TURN : RESTART_WAIT_QUORUM;
 }
 
 /* --- the states of members ---------------------------------------------------------------------------------------- */

@@ -1,6 +1,7 @@
 /* Combines the peers' replies into one view of the cluster. */
 #include "core/start/survey.h"
 
+#include "core/quorum.h"
 #include "raft/ids.h"
 
 #include <inttypes.h>
@@ -227,7 +228,7 @@ static bool quorum_answered(const struct survey *survey)
         voters += !peer->member->learner;
         answered += !peer->member->learner && peer->kind != SURVEY_SILENT;
     }
-    return answered > voters / 2;
+    return quorum_is_met(answered, voters);
 }
 
 /* Followers come first, to spare the leader. */

@@ -1,6 +1,7 @@
 /* Decides whether `kedgeutl restore` and `recover` proceed, and with which members. */
 #include "core/start/takeover_command.h"
 
+#include "core/quorum.h"
 #include "kv/cluster/learners.h"
 #include "raft/ids.h"
 
@@ -117,7 +118,8 @@ static size_t count_voters(const struct takeover_site *site)
     return voters;
 }
 
-/* A member that fails the TLS handshake is running, and only its state is unknown. */
+/* A member that fails the TLS handshake is running, and only its state is unknown. Every response counts,
+ * because a learner in this member's list may have been promoted since. */
 static bool has_hidden_quorum(const struct takeover_site *site)
 {
     size_t running = 0, untrusted = 0;
@@ -125,7 +127,7 @@ static bool has_hidden_quorum(const struct takeover_site *site)
         running += site->replies[i].failure == NULL || site->replies[i].untrusted;
         untrusted += site->replies[i].untrusted;
     }
-    return untrusted > 0 && running > count_voters(site) / 2;
+    return untrusted > 0 && quorum_is_met(running, count_voters(site));
 }
 
 enum takeover_obstacle takeover_find_obstacle(const struct takeover_site *site)
@@ -205,7 +207,7 @@ bool takeover_site_is_unused(const struct takeover_site *site)
 /* Whether a majority of `listed` members can stay out of a majority of the `chosen` ones, which omit some of them. */
 static bool can_split(size_t chosen, size_t listed, size_t omitted)
 {
-    return listed > 2 && omitted + (chosen - 1) / 2 > listed / 2;
+    return listed > 2 && quorum_is_met(omitted + quorum_tolerance(chosen), listed);
 }
 
 const char *takeover_other_majority(const struct takeover_site *site, const struct kv_member *chosen, size_t count,
@@ -323,7 +325,7 @@ struct recovery_choice recovery_choose(const struct takeover_site *site, const s
         bool applies;
         struct recovery_choice choice;
     } choices[] = {
-        {s.available > voters / 2 && voters > 1, {RECOVER_NOT_NEEDED, NULL}},
+        {quorum_is_met(s.available, voters) && voters > 1, {RECOVER_NOT_NEEDED, NULL}},
         {s.untrusted != NULL, {RECOVER_PEER_UNTRUSTED, s.untrusted}},
         {comparable && backups->has_successor, {RECOVER_SUPERSEDED, NULL}},
         {marks_say(site->marks, MEMBER_WAS_OVERTAKEN), {RECOVER_OVERTAKEN, NULL}},

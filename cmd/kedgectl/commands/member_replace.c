@@ -9,6 +9,7 @@
 #include "cmd/common/printable.h"
 #include "cmd/kedgectl/commands/member_change.h"
 #include "cmd/kedgectl/verbs.h"
+#include "core/quorum.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -240,8 +241,7 @@ static const char *check_survey(const struct replacement *r, const struct survey
                             "restore a backup",
                             r->argument);
     }
-    /* A server adds a member only if a quorum of voters is connected, or if it is the only voter. */
-    size_t needed = survey->voters == 2 ? 1 : survey->voters / 2 + 1;
+    const size_t needed = quorum_needed_to_add(survey->voters - 1);
     if (survey->healthy_count < needed) {
         return arena_printf(r->arena,
                             "without %s, too few members are healthy for a quorum: %zu of the %zu that are needed. "

@@ -2,6 +2,7 @@
 #include "cmd/kedgeutl/cluster/takeover_report.h"
 
 #include "cmd/common/printable.h"
+#include "core/quorum.h"
 #include "snapshot/backup/backup_choose.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -54,7 +55,7 @@ static void warn_of_silent_members(const struct site *site, const struct takeove
             timeouts += reply->timed_out;
         }
     }
-    if (timeouts > found->member_count / 2) {
+    if (quorum_is_met(timeouts, found->member_count)) {
         warn(count, "connections to %s timed out, so they may be only paused or cut off.", timed_out);
     }
     /* Recoveries do not dismiss each other. */
@@ -174,7 +175,7 @@ void takeover_print_next_steps(const struct site *site, const struct takeover *t
 {
     if (waits_for_majority(t)) {
         printf("\nNext, start %s. It serves once %zu of the %zu members run.\n", site->config.name,
-               t->result.member_count / 2 + 1, t->result.member_count);
+               quorum_size(t->result.member_count), t->result.member_count);
     } else {
         printf("\nNext, start %s. It serves at once.\n", site->config.name);
     }

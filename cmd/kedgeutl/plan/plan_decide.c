@@ -1,6 +1,7 @@
 #include "cmd/kedgeutl/plan/plan_decide.h"
 
 #include "base/check.h"
+#include "core/quorum.h"
 
 enum { MAX_STEPS_PER_MEMBER = 32, FEWEST_VOTERS_TO_STOP_ONE = 3 };
 
@@ -301,7 +302,7 @@ struct plan plan_decide(struct arena *arena, const struct plan_cluster *cluster)
             copy_without_restart(&p, m);
         }
     }
-    p.plan.quorum = has_leader && voters_up > p.voters / 2;
+    p.plan.quorum = has_leader && quorum_is_met(voters_up, p.voters);
     if (p.plan.quorum) {
         change_members(&p);
     } else {

@@ -1,4 +1,5 @@
 /* The top of the console: the findings, the notes and the cluster's main figures. */
+#include "core/quorum.h"
 #include "grpc/status/console/page_impl.h"
 
 static const char *const severity_words[] = {"OK", "Warning", "Critical"};
@@ -81,7 +82,7 @@ void section_figures(struct page *p)
         reporting == o->n_members ? "10 s average" : arena_printf(a, "%zu of %zu members", reporting, o->n_members);
     html(p, "<dl class=\"figures\" id=\"figures\">");
     print_figure(p, "Responding", arena_printf(a, "%zu of %zu", responding, o->n_members),
-                 arena_printf(a, "a quorum is %zu", voters / 2 + 1));
+                 arena_printf(a, "a quorum is %zu", quorum_size(voters)));
     print_figure(p, "Leader", p->leader == NULL ? "None" : text_member(p, p->leader),
                  arena_printf(a, "term %s", text_count(p, p->own->term)));
     print_figure(p, "Writes", arena_printf(a, "%s/s", human_number(a, writes_per_s)), scope);
