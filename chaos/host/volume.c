@@ -2,6 +2,7 @@
 #include "chaos/host/host_impl.h"
 
 #include "base/check.h"
+#include <stdlib.h>
 
 struct volume volume_new(void)
 {

@@ -394,7 +394,7 @@ const char *histories_advice(struct arena *arena, struct histories histories)
 
 const char *histories_waiting(struct arena *arena, const Kedgepb__History *restored)
 {
-    return arena_printf(arena, "%s was restored to revision %" PRId64 ", and waits until %u of the %u members run.",
+    return arena_printf(arena, "%s was restored to revision %" PRId64 ", and waits until %zu of the %u members run.",
                         printable(arena, restored->name), restored->standing->restored_revision,
                         quorum_size(restored->voters), restored->voters);
 }
