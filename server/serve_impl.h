@@ -11,23 +11,23 @@
 #include "grpc/metrics/usage_metrics.h"
 #include "grpc/server.h"
 #include "grpc/service/services.h"
+#include "server/audit/audit_log.h"
 #include "server/backup/backup.h"
 #include "server/cluster/leadership.h"
 #include "server/cluster/peers.h"
 #include "server/cluster/stop_notice.h"
 #include "server/forward/forwarding.h"
-#include "server/member.h"
+#include "server/health/host_facts.h"
+#include "server/log/log_events.h"
+#include "server/member/member.h"
+#include "server/metrics/server_metrics.h"
 #include "server/migrate/etcd_readable.h"
+#include "server/process/process_metrics.h"
 #include "server/repair/peer_service.h"
-#include "server/report/audit_log.h"
-#include "server/report/host_facts.h"
-#include "server/report/log_events.h"
-#include "server/report/process_metrics.h"
-#include "server/report/server_metrics.h"
-#include "server/report/setup_report.h"
 #include "server/scrub/scrub.h"
 #include "server/security/cert_expiry.h"
 #include "server/security/certificates.h"
+#include "server/settings/setup_report.h"
 
 struct http_port {
     struct serving *serving;
@@ -80,6 +80,12 @@ void serve_open_member(struct serving *serving, struct config *config);
 void serve_open_ports(struct serving *serving);
 void serve_stop(struct serving *serving);
 bool serve_close(struct serving *serving);
+
+/* Opens or creates the data directory and starts the member on the loop. On any error, logs the cause and the path and
+ * exits without overwriting anything. Corruption is repaired first, as far as --self-heal allows. */
+void member_start(struct member *member, struct config *config, struct loop *loop);
+/* Call after core_stopped. */
+void member_stop(struct member *member);
 
 struct server_options serve_client_options(struct serving *serving);
 struct pages serve_client_pages(struct serving *serving);

@@ -1,7 +1,7 @@
 /* Opens a member's client, peer and metrics ports. */
 #include "server/serve_impl.h"
 
-#include "server/fd_limits.h"
+#include "server/process/fd_limits.h"
 #include <errno.h>
 
 #define GRPC_OVERHEAD_BYTES ((size_t)512 * 1024)

@@ -27,7 +27,7 @@ void start_over_with(struct member *first)
     }
 }
 
-/* As server/startup/advice.c, which names `kedgeutl restore` if the member has a configuration file. */
+/* As server/cluster/advice.c, which names `kedgeutl restore` if the member has a configuration file. */
 static void restore(struct member *m, const struct source *source, unsigned slots)
 {
     struct trial *t = m->trial;

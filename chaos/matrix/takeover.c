@@ -1,4 +1,4 @@
-/* `kedgeutl restore` and `kedgeutl recover` on one host, after cmd/kedgeutl/cluster/. This file collects the facts, and
+/* `kedgeutl restore` and `kedgeutl recover` on one host, after cmd/kedgeutl/restore_recover/. This file collects the facts, and
  * core/start/takeover_command.h decides. */
 #include "chaos/matrix/matrix_impl.h"
 

@@ -125,7 +125,7 @@ static int apply_entry(void *replay, const struct raft_entry *entry)
     return replay_entry(replay, entry);
 }
 
-/* As cmd/kedgeutl/member_files.c: every entry that follows the database without a gap. Returns whether there were any. */
+/* As cmd/files/member_files.c: every entry that follows the database without a gap. Returns whether there were any. */
 static bool apply_wal(const struct wal_config *wal, struct backend *backend)
 {
     struct replay *replay;

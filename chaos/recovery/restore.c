@@ -1,4 +1,4 @@
-/* `kedgeutl snapshot restore`: the steps of cmd/kedgeutl/restore/, with stores in memory in place of files. */
+/* `kedgeutl snapshot restore`: the steps of cmd/snapshot/, with stores in memory in place of files. */
 #include "chaos/recovery/world_impl.h"
 
 #include "core/backup/rebuild.h"

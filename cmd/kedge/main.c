@@ -8,10 +8,10 @@
 #include "server/check/check.h"
 #include "server/config/config.h"
 #include "server/config/flags.h"
-#include "server/failpoint_http.h"
-#include "server/fd_limits.h"
+#include "server/process/failpoint_http.h"
+#include "server/process/fd_limits.h"
+#include "server/process/restart.h"
 #include "server/proxy/proxy.h"
-#include "server/repair/restart.h"
 #include "server/serve.h"
 #include <signal.h>
 #include <unistd.h>

@@ -1,9 +1,9 @@
 /* The commands, flags and help texts of kedgectl: those of etcdctl 3.7.1 (see etcdctl.tsv), and kedge's own. */
-#include "cmd/kedgeutl/commands.h"
+#include "cmd/snapshot/commands.h"
 #include "cmd/common/kubernetes/keys.h"
+#include "cmd/files/identity.h"
+#include "cmd/files/restore_point.h"
 #include "cmd/kedgectl/verbs.h"
-#include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/restore/restore_point.h"
 
 #define KV "Key-value commands"
 #define MAINTENANCE "Cluster maintenance commands"

@@ -2,7 +2,7 @@
 #include "base/cli/env_sanitize.h"
 #include "base/os/standard_fds.h"
 #include "base/violation.h"
-#include "cmd/kedgectl/local_member.h"
+#include "cmd/kedgectl/commands/local_member.h"
 #include "cmd/kedgectl/verbs.h"
 #include <signal.h>
 #include <unistd.h>

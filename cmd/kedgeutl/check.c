@@ -1,8 +1,8 @@
 /* kedgeutl check: verifies every page and record of a stopped member's database. */
 #include "base/error.h"
 #include "base/text/redact.h"
+#include "cmd/files/data.h"
 #include "cmd/kedgeutl/commands.h"
-#include "cmd/kedgeutl/data.h"
 #include "kv/backend/backend.h"
 #include "kv/backend/lmdb/lmdb_check.h"
 #include <errno.h>

@@ -1,6 +1,12 @@
 /* The table of kedgeutl's commands and global flags, with their help texts. */
 #include "cmd/kedgeutl/commands.h"
 #include "base/cli/version_text.h"
+#include "cmd/kedgeutl/backup/commands.h"
+#include "cmd/kedgeutl/diff/commands.h"
+#include "cmd/kedgeutl/export/commands.h"
+#include "cmd/kedgeutl/init/init.h"
+#include "cmd/kedgeutl/restore_recover/commands.h"
+#include "cmd/snapshot/commands.h"
 
 #define UTILITY "Commands"
 

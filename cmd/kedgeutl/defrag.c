@@ -6,9 +6,9 @@
 #include "base/os/clock.h"
 #include "base/text/human.h"
 #include "cmd/common/output/printer.h"
+#include "cmd/files/data.h"
+#include "cmd/files/formats.h"
 #include "cmd/kedgeutl/commands.h"
-#include "cmd/kedgeutl/data.h"
-#include "cmd/kedgeutl/formats.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>

@@ -2,10 +2,10 @@
  * format (output.tsv). */
 #include "snapshot/hashkv.h"
 #include "base/error.h"
+#include "cmd/files/formats.h"
+#include "cmd/files/identity.h"
+#include "cmd/files/member_files.h"
 #include "cmd/kedgeutl/commands.h"
-#include "cmd/kedgeutl/formats.h"
-#include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/member_files.h"
 #include <stdio.h>
 
 const struct cli_flag commands_hashkv_flags[] = {

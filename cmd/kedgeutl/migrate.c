@@ -4,9 +4,9 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/text/gotext.h"
+#include "cmd/files/data.h"
+#include "cmd/files/formats.h"
 #include "cmd/kedgeutl/commands.h"
-#include "cmd/kedgeutl/data.h"
-#include "cmd/kedgeutl/formats.h"
 #include "kv/cluster/version.h"
 #include <errno.h>
 #include <stdio.h>

@@ -4,9 +4,9 @@
  * The backup is restored into a temporary directory, and a kedge server is started on it. Leases are left out, so no
  * key expires during the inspection. If the command is killed, the next run removes its directory. */
 #include "base/text/gotext.h"
+#include "cmd/files/identity.h"
+#include "cmd/files/restore_point.h"
 #include "cmd/kedgeutl/commands.h"
-#include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/restore/restore_point.h"
 #include "snapshot/restore/restore.h"
 #include <arpa/inet.h>
 #include <errno.h>

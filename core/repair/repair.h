@@ -88,7 +88,7 @@ enum core_repair_outcome {
     /* The rebuilt backend agrees with the peers, and the CORRUPT alarms that this disproves are cleared. */
     CORE_REPAIR_HASH_AGREES,
     /* A backend from a peer's snapshot differs too. The host must stop the member, and not rebuild again. The server
-     * exits when it logs the event (server/report/log_maintenance.c). */
+     * exits when it logs the event (server/log/log_maintenance.c). */
     CORE_REPAIR_HASH_DIFFERS_AGAIN,
 };
 

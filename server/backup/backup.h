@@ -8,7 +8,7 @@
 #include "core/backup/agent.h"
 #include "grpc/metrics/metrics_endpoint.h"
 #include "grpc/service/services.h"
-#include "server/member.h"
+#include "server/member/member.h"
 
 struct backup_thread {
     struct loop *loop;

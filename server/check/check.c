@@ -3,7 +3,7 @@
 
 #include "base/cli/env_sanitize.h"
 #include "server/check/steps.h"
-#include "server/member.h"
+#include "server/member/member.h"
 #include "server/security/token_signer.h"
 #include "server/startup/lock_memory.h"
 #include <sys/mman.h>

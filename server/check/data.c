@@ -74,7 +74,7 @@ static int open_backend(struct start *start, bool create, struct kv **kv, char *
     struct member *member = member_in(start);
     const struct backend_lmdb_config settings = {
         .path = member->backend_path, .map_bytes = member->config->backend_map_bytes, .read_only = true};
-    if (member_needs_conversion(member)) {
+    if (data_dir_needs_conversion(member)) {
         return ERR_NOT_CAPABLE;
     }
     member->id = start->facts.files.self.node_id;
@@ -93,7 +93,7 @@ static void close_backend(struct start *start)
 
 static bool has_spare(struct start *start)
 {
-    return member_has_spare(member_in(start));
+    return data_dir_has_spare(member_in(start));
 }
 
 static int64_t wall_ms(struct start *start)

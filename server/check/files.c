@@ -2,9 +2,9 @@
 #include "base/error.h"
 #include "base/net/address.h"
 #include "base/os/permission.h"
+#include "server/audit/audit_target.h"
 #include "server/check/steps.h"
-#include "server/report/audit_target.h"
-#include "server/report/log_outputs.h"
+#include "server/config/log_outputs.h"
 #include "snapshot/backup/backup_target.h"
 #include "snapshot/s3/object_url.h"
 #include <errno.h>

@@ -9,12 +9,12 @@
 #include "core/health/histories.h"
 #include "core/health/vitals.h"
 #include "grpc/service/services.h"
+#include "server/cluster/advice.h"
 #include "server/cluster/snapshot_receive.h"
 #include "server/cluster/snapshot_send.h"
-#include "server/fd_limits.h"
-#include "server/repair/restart.h"
+#include "server/process/fd_limits.h"
+#include "server/process/restart.h"
 #include "server/security/certificates.h"
-#include "server/startup/advice.h"
 #include <stdlib.h>
 
 #define MIN_CLUSTER_VERSION "3.0.0"

@@ -6,7 +6,7 @@
 #define SERVER_CLUSTER_PEERS_H
 
 #include "raft/peer/peer.h"
-#include "server/member.h"
+#include "server/member/member.h"
 
 struct vitals;
 

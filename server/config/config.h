@@ -173,6 +173,12 @@ bool config_asks_for_check(int argc, char **argv);
 bool config_load_for_check(struct config *c, int argc, char **argv, char **env);
 /* Validates the syntax of --backup-dir and --backup-credentials. Returns NULL or the error. */
 const char *config_check_backup_destination(struct config *c);
+/* Validates --self-signed-cert-validity. Returns NULL or the error. */
+const char *config_check_cert_years(uint64_t years);
+
+/* Whether the value of --audit-log names a file, and not standard output or a socket. */
+#define CONFIG_AUDIT_SOCKET "unix:"
+bool config_audit_is_file(const char *name);
 
 /* Which of the member's URLs for clients, or for peers, require a certificate. */
 enum config_mutual_tls {

@@ -1,10 +1,10 @@
 /* Reads --config-file, with etcd's keys, nesting and types (beside.md, "Configuration file"). Each key maps to a
  * flag. Its value is converted to text and parsed as that flag's value. */
 #include "base/net/address.h"
+#include "base/text/yaml.h"
 #include "server/config/file_keys.h"
 #include "server/config/ignored.h"
 #include "server/config/units.h"
-#include "server/config/yaml.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

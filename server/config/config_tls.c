@@ -3,7 +3,6 @@
 #include "base/net/tls/tls.h"
 #include "base/text/gotext.h"
 #include "server/config/flags.h"
-#include "server/security/auto_tls.h"
 #include <arpa/inet.h>
 
 #define wrong(c, ...) arena_printf(&(c)->arena, __VA_ARGS__)
@@ -22,6 +21,15 @@ static const char *check_pair(struct config *c, const char *cert, const char *ke
                                              : wrong(c, "%s must both be present[key: %s, cert: %s]", names, key, cert);
 }
 
+const char *config_check_cert_years(uint64_t years)
+{
+    if (years == 0) {
+        return "selfSignedCertValidity is invalid,it should be greater than 0 (--self-signed-cert-validity)";
+    }
+    /* This is etcd's limit: a longer time overflows Go's time.Duration. */
+    return years > 290 ? "--self-signed-cert-validity: at most 290 years" : NULL;
+}
+
 static const char *check_side(struct config *c, struct config_tls *tls)
 {
     drop_empty(&tls->allowed_hostname);
@@ -35,7 +43,7 @@ static const char *check_side(struct config *c, struct config_tls *tls)
                       gotext_quoted_list(&c->arena, tls->allowed_cn.items, tls->allowed_cn.count),
                       gotext_quoted_list(&c->arena, tls->allowed_hostname.items, tls->allowed_hostname.count));
     }
-    return error != NULL || !tls->automatic ? error : auto_tls_check_years(c->self_signed_cert_validity);
+    return error != NULL || !tls->automatic ? error : config_check_cert_years(c->self_signed_cert_validity);
 }
 
 static const char *check_version(struct config *c, const char *text)

@@ -3,8 +3,7 @@
 #include "base/text/size.h"
 #include "server/config/flags.h"
 #include "server/config/ignored.h"
-#include "server/report/audit_target.h"
-#include "server/report/log_outputs.h"
+#include "server/config/log_outputs.h"
 #include "snapshot/backup/backup_policy.h"
 #include "snapshot/backup/backup_schedule.h"
 #include "snapshot/s3/object_credentials.h"
@@ -258,6 +257,11 @@ static const char *check_backups(struct config *c)
     return *c->backup_schedule != '\0' && *c->backup_dir == '\0' ? "--backup-schedule needs --backup-dir" : NULL;
 }
 
+bool config_audit_is_file(const char *name)
+{
+    return strcmp(name, "-") != 0 && strncmp(name, CONFIG_AUDIT_SOCKET, strlen(CONFIG_AUDIT_SOCKET)) != 0;
+}
+
 static const char *check_audit(struct config *c)
 {
     const uint64_t least = (uint64_t)1 << 20;
@@ -269,8 +273,7 @@ static const char *check_audit(struct config *c)
         return arena_printf(&c->arena, "--audit-log-max must be a size of at least 1MiB, such as 1GiB, not %s",
                             gotext_quoted(&c->arena, c->audit_log_max));
     }
-    const struct audit_target target = {.name = c->audit_log};
-    return most != 0 && (*c->audit_log == '\0' || !audit_target_is_file(&target))
+    return most != 0 && (*c->audit_log == '\0' || !config_audit_is_file(c->audit_log))
                ? "--audit-log-max needs --audit-log with a file"
                : NULL;
 }

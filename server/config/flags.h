@@ -30,7 +30,7 @@ enum flag_state {
     FLAG_OWN,       /* kedge only; its environment variable starts with KEDGE_ */
 };
 
-/* Whether the members of a cluster need the same value (server/report/shared_settings.h). */
+/* Whether the members of a cluster need the same value (server/settings/shared_settings.h). */
 enum flag_agreement {
     FLAG_MAY_DIFFER,
     FLAG_SHOULD_AGREE, /* a difference is probably a mistake, but harmless */

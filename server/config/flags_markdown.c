@@ -1,6 +1,6 @@
 /* Generates docs/reference/kedge.md from the flag table. */
+#include "base/text/yaml.h"
 #include "server/config/flags.h"
-#include "server/config/yaml.h"
 #include "server/proxy/proxy.h"
 
 static void print_flag(struct buffer *out, const struct flag_info *flag)

@@ -7,7 +7,7 @@
 #include "core/member/etcd_version.h"
 #include "kv/cluster/version.h"
 #include "server/migrate/convert.h"
-#include "server/startup/refuse.h"
+#include "server/process/refuse.h"
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>

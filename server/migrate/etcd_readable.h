@@ -16,7 +16,7 @@
 #ifndef SERVER_MIGRATE_ETCD_READABLE_H
 #define SERVER_MIGRATE_ETCD_READABLE_H
 
-#include "server/member.h"
+#include "server/member/member.h"
 #include "server/migrate/etcd_readable_file.h"
 
 struct readable {

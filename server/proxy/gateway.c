@@ -1,8 +1,8 @@
 /* `kedge gateway start`: a TCP proxy in front of a cluster. Log messages follow etcd's. */
 #include "base/log.h"
 #include "base/net/address.h"
-#include "server/fd_limits.h"
-#include "server/notify.h"
+#include "server/process/fd_limits.h"
+#include "server/process/notify.h"
 #include "server/proxy/proxy.h"
 #include "server/proxy/relay.h"
 #include <errno.h>

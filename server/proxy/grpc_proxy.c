@@ -5,13 +5,13 @@
 #include "base/net/tls/tls_identity.h"
 #include "base/random.h"
 #include "grpc/metrics/metrics_calls.h"
-#include "server/fd_limits.h"
-#include "server/notify.h"
+#include "server/process/fd_limits.h"
+#include "server/process/notify.h"
+#include "server/process/process_metrics.h"
 #include "server/proxy/call_log.h"
 #include "server/proxy/forward.h"
 #include "server/proxy/proxy.h"
 #include "server/proxy/proxy_endpoints.h"
-#include "server/report/process_metrics.h"
 #include "server/security/auto_tls.h"
 #include <signal.h>
 #include <stdlib.h>
@@ -86,7 +86,7 @@ static int check_flags(const struct cli_call *call)
             return cli_fail(CLI_ERROR, "unexpected TLS cipher suite \"%s\"", *suites);
         }
     }
-    const char *years = auto_tls_check_years((uint64_t)cli_number(call, "self-signed-cert-validity"));
+    const char *years = config_check_cert_years((uint64_t)cli_number(call, "self-signed-cert-validity"));
     if (cli_bool(call, "auto-tls") && years != NULL) {
         return cli_fail(CLI_ERROR, "%s", years);
     }

@@ -6,7 +6,7 @@
 #define SERVER_REPAIR_ETCD_PROBE_H
 
 #include "raft/peer/peer.h"
-#include "server/member.h"
+#include "server/member/member.h"
 
 struct etcd_probe {
     struct member *member;

@@ -2,8 +2,8 @@
 #ifndef SERVER_REPAIR_PEER_DOWNLOAD_H
 #define SERVER_REPAIR_PEER_DOWNLOAD_H
 
+#include "server/cluster/ask.h"
 #include "server/repair/peer_frame.h"
-#include "server/startup/ask.h"
 #include "server/storage/incoming.h"
 
 /* The caller zeroes this struct and sets the first four fields. */

@@ -5,7 +5,7 @@
 #define SERVER_REPAIR_PEER_UPLOAD_H
 
 #include "base/net/http/http1.h"
-#include "server/member.h"
+#include "server/member/member.h"
 
 struct peer_upload;
 

@@ -1,7 +1,7 @@
 #include "server/scrub/repair_report.h"
 
 #include "grpc/metrics/metrics_format.h"
-#include "server/member.h"
+#include "server/member/member.h"
 #include <fts.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #include "base/os/dir.h"
 #include "core/repair/repair.h"
 #include "core/repair/wal_repair.h"
-#include "server/repair/restart.h"
+#include "server/process/restart.h"
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>

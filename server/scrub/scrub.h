@@ -8,7 +8,7 @@
 #include "core/repair/restart.h"
 #include "grpc/metrics/metrics_endpoint.h"
 #include "grpc/service/services.h"
-#include "server/member.h"
+#include "server/member/member.h"
 #include "server/scrub/pass.h"
 #include "server/scrub/repair_report.h"
 #include "server/scrub/schedule.h"

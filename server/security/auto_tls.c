@@ -15,10 +15,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define MOST_YEARS 290 /* etcd's limit: a longer time overflows Go's time.Duration */
-#define TEXT_OF_(x) #x
-#define TEXT_OF(x) TEXT_OF_(x)
-
 /* --- the certificate ---------------------------------------------------------------------------------------------- */
 
 static void add_names(struct buffer *out, const struct url_list *urls, bool addresses)
@@ -102,13 +98,6 @@ static void make_pair(struct arena *arena, const struct auto_tls_pair *files, co
     BIO_free(out);
     X509_free(certificate);
     EVP_PKEY_free(pair);
-}
-
-const char *auto_tls_check_years(uint64_t years)
-{
-    return years == 0 ? "selfSignedCertValidity is invalid,it should be greater than 0 (--self-signed-cert-validity)"
-           : years > MOST_YEARS ? "--self-signed-cert-validity: at most " TEXT_OF(MOST_YEARS) " years"
-                                : NULL;
 }
 
 struct auto_tls_pair auto_tls_pair(struct arena *arena, const char *directory, const struct url_list *urls,

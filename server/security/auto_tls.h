@@ -5,9 +5,6 @@
 
 #include "server/config/config.h"
 
-/* Validates --self-signed-cert-validity. Returns NULL or the error. */
-const char *auto_tls_check_years(uint64_t years);
-
 /* DIR/cert.pem and key.pem for a listener on these URLs. They are generated if missing. Exits on failure. */
 struct auto_tls_pair {
     const char *cert_file, *key_file;

@@ -6,8 +6,8 @@
 #include "base/os/thread.h"
 #include "base/text/shell.h"
 #include "raft/ids.h"
+#include "server/process/refuse.h"
 #include "server/startup/bootstrap.h"
-#include "server/startup/refuse.h"
 #include "snapshot/backup/backup_catalog.h"
 
 #include <errno.h>

@@ -6,9 +6,10 @@
 #include "base/os/pinned_dir.h"
 #include "base/text/shell.h"
 #include "core/member/repair_log.h"
+#include "server/cluster/advice.h"
+#include "server/migrate/convert.h"
 #include "server/migrate/etcd_readable_file.h"
-#include "server/startup/advice.h"
-#include "server/startup/refuse.h"
+#include "server/process/refuse.h"
 #include "server/storage/index_cache_file.h"
 #include <dirent.h>
 #include <errno.h>
@@ -215,4 +216,15 @@ void data_dir_pin(const struct member *member)
             refuse_start("cannot open directory", paths[i], strerror(errno), NULL);
         }
     }
+}
+
+bool data_dir_needs_conversion(const struct member *member)
+{
+    bool converted = member->config->etcd_readable && access(member->backend_path, F_OK) == 0;
+    return !converted && convert_is_needed(member->db_path);
+}
+
+bool data_dir_has_spare(const struct member *member)
+{
+    return member->config->etcd_readable && convert_is_needed(member->db_path);
 }

@@ -3,11 +3,13 @@
 #ifndef SERVER_STARTUP_DATA_DIR_H
 #define SERVER_STARTUP_DATA_DIR_H
 
-#include "server/member.h"
+#include "server/member/member.h"
 
 void data_dir_set_paths(struct member *member);
 /* The data directory's own WAL directory, if it has a WAL although --wal-dir is set; otherwise NULL. */
 const char *data_dir_unused_wal(struct member *member);
+bool data_dir_needs_conversion(const struct member *member); /* the database is still etcd's */
+bool data_dir_has_spare(const struct member *member);        /* --etcd-readable has written its copy of the database */
 
 /* Runs the checks of data_dir_prepare without creating anything. Call data_dir_set_paths first. */
 void data_dir_inspect(struct member *member);

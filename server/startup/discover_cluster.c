@@ -6,7 +6,7 @@
 #include "grpc/client/client.h"
 #include "grpc/client/client_login.h"
 #include "kv/rpc.pb-c.h"
-#include "server/notify.h"
+#include "server/process/notify.h"
 #include "server/startup/discover.h"
 #include <inttypes.h>
 #include <stdlib.h>

@@ -5,8 +5,8 @@
 #include "base/os/clock.h"
 #include "base/os/dir.h"
 #include "base/text/shell.h"
-#include "server/repair/restart.h"
-#include "server/startup/refuse.h"
+#include "server/process/refuse.h"
+#include "server/process/restart.h"
 
 #define WAIT_ELECTIONS 10
 

@@ -3,7 +3,7 @@
 #ifndef SERVER_STARTUP_FORCE_FLAG_H
 #define SERVER_STARTUP_FORCE_FLAG_H
 
-#include "server/member.h"
+#include "server/member/member.h"
 
 /* Applies --repeat-force-new-cluster. Call it before the start procedure. Exits on failure. */
 void force_flag_rearm(struct member *member);

@@ -7,12 +7,12 @@
 #include "base/random.h"
 #include "base/text/shell.h"
 #include "kv/cluster/members_json.h"
+#include "server/cluster/advice.h"
 #include "server/migrate/convert.h"
 #include "server/migrate/etcd_readable.h"
-#include "server/notify.h"
+#include "server/process/notify.h"
+#include "server/process/restart.h"
 #include "server/repair/peer_client.h"
-#include "server/repair/restart.h"
-#include "server/startup/advice.h"
 #include "server/startup/bootstrap.h"
 #include "server/startup/bootstrap_file.h"
 #include "server/startup/data_dir.h"
@@ -132,9 +132,13 @@ static int open_backend(struct start *start, bool create, struct kv **kv, char *
     notify_busy(true);
     take_ids(start);
     /* A fault while opening the database marks it as corrupt and restarts the member, but only once. */
-    repair_restart_allow(marked ? NULL : member);
+    if (marked) {
+        repair_restart_allow(NULL);
+    } else {
+        member_allow_restart(member);
+    }
     etcd_readable_adopt(member);
-    if (member_needs_conversion(member)) {
+    if (data_dir_needs_conversion(member)) {
         return ERR_NOT_CAPABLE;
     }
     if (!create && access(member->backend_path, F_OK) != 0) {
@@ -188,7 +192,7 @@ static int take_snapshot(struct start *start, struct kv **kv, char **reason)
 
 static bool has_spare(struct start *start)
 {
-    return member_has_spare(member_of(start));
+    return data_dir_has_spare(member_of(start));
 }
 
 /* `db` is moved first: if it remained without the live database, the next start would convert it. */

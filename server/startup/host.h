@@ -3,7 +3,7 @@
 #define SERVER_STARTUP_HOST_H
 
 #include "core/start/start.h"
-#include "server/member.h"
+#include "server/member/member.h"
 
 /* Call after data_dir_set_paths. */
 struct start_settings host_settings(struct member *member);

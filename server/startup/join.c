@@ -6,8 +6,8 @@
 #include "base/text/shell.h"
 #include "base/version.h"
 #include "kv/cluster/learners.h"
-#include "server/startup/advice.h"
-#include "server/startup/ask.h"
+#include "server/cluster/advice.h"
+#include "server/cluster/ask.h"
 #include <inttypes.h>
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Compares the newest backup with the member's readable files. */
 #include "server/startup/restore_hint.h"
 
-#include "server/startup/advice.h"
+#include "server/cluster/advice.h"
 #include "snapshot/backup/backup_choose.h"
 
 #include <inttypes.h>

@@ -3,7 +3,7 @@
 #define SERVER_STARTUP_RESTORE_HINT_H
 
 #include "core/start/start.h"
-#include "server/member.h"
+#include "server/member/member.h"
 
 /* Logs the latest state that --backup-dir can restore, what would be lost, and the restore command. Reads the
  * destination's listing and manifests. */

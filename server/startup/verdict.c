@@ -3,10 +3,10 @@
 
 #include "base/error.h"
 #include "base/text/shell.h"
-#include "server/startup/advice.h"
+#include "server/cluster/advice.h"
+#include "server/process/refuse.h"
 #include "server/startup/data_dir.h"
 #include "server/startup/join.h"
-#include "server/startup/refuse.h"
 
 #include <inttypes.h>
 
@@ -382,7 +382,7 @@ const char *verdict_for_corruption(struct member *member)
                                                  .has_wal = true,
                                                  .wal_intact = true,
                                                  .wal_complete = member->contents.first_index == 1,
-                                                 .has_spare = member_has_spare(member),
+                                                 .has_spare = data_dir_has_spare(member),
                                                  .has_peers = members > 1}};
     start.decision = start_decide(&start.facts);
     return verdict_advice(member, &start);

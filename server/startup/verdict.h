@@ -3,7 +3,7 @@
 #define SERVER_STARTUP_VERDICT_H
 
 #include "core/start/start.h"
-#include "server/member.h"
+#include "server/member/member.h"
 
 /* The log message that describes the problem, and the path of the file concerned. */
 const char *verdict_problem(const struct start *start);

@@ -3,9 +3,8 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/os/clock.h"
-#include "server/member.h"
-#include "server/repair/restart.h"
-#include "server/startup/refuse.h"
+#include "server/process/refuse.h"
+#include "server/process/restart.h"
 #include "server/storage/index_cache_file.h"
 
 /* Without the index cache, the next start verifies everything first. */

@@ -2,8 +2,8 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "server/config/ignored.h"
-#include "server/report/setup_files.h"
-#include "server/report/shared_settings.h"
+#include "server/settings/setup_files.h"
+#include "server/settings/shared_settings.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (init_member_parse(&arena, text, &member) == NULL) { /* what init accepts, --renew must read back */
         CHECK(init_members_append(&arena, &members, &member) == NULL);
         struct init_cluster cluster = {.members = members};
-        member.config_dir = INIT_CONFIG_DIR;
+        member.config_dir = UNIT_CONFIG_DIR;
         const struct init_settings settings = init_config_settings(&arena, &cluster, &member, "new", "");
         const char *file = init_config_member(&arena, &settings);
         CHECK(init_config_parse(&arena, file, &again) == NULL);

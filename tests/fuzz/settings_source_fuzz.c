@@ -1,7 +1,7 @@
 /* Any bytes as a member's environment file, and as its static pod manifest. */
 #include "base/check.h"
 #include "base/text/env_file.h"
-#include "cmd/kedgeutl/cluster/static_pod.h"
+#include "cmd/site/static_pod.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "core/member/assemble.h"
 #include "core/member/wal_match.h"
-#include "server/member.h"
+#include "server/member/member.h"
 #include "server/startup/bootstrap.h"
 #include "snapshot/install.h"
 #include "tests/support/memory_fs.h"

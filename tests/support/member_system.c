@@ -7,7 +7,7 @@
 #include "base/net/listener.h"
 #include "base/pb/pb.h"
 #include "base/random.h"
-#include "server/report/audit_log.h"
+#include "server/audit/audit_log.h"
 #include <crypt.h>
 #include <errno.h>
 #include <ftw.h>

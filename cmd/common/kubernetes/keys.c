@@ -3,7 +3,7 @@
 
 #include "base/os/read_file.h"
 #include "base/text/base64.h"
-#include "server/config/yaml.h"
+#include "base/text/yaml.h"
 #include <limits.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>

@@ -1,6 +1,5 @@
 /* Prints users, roles and permissions in the formats that etcdctl supports for each. */
 #include "base/text/gotext.h"
-#include "cmd/common/ops.h"
 #include "cmd/common/output/print.h"
 
 int printer_auth_status(struct printer *p, const Etcdserverpb__AuthStatusResponse *r)
@@ -102,7 +101,7 @@ static void print_range(struct printer *p, const Authpb__Permission *permission)
         append(p, ", ", end);
         buffer_printf(&p->out, ")");
     }
-    if (key.len > 0 && bytes_equal(view(ops_prefix_end(p->arena, permission->key)), end)) {
+    if (key.len > 0 && bytes_equal(arena_prefix_end(p->arena, key), end)) {
         append(p, " (prefix ", key);
         buffer_printf(&p->out, ")");
     }

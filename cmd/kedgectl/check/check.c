@@ -6,7 +6,7 @@
 #include "cmd/common/ops.h"
 #include "cmd/common/page.h"
 #include "cmd/kedgectl/check/load.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/check/verbs.h"
 #include <signal.h>
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
 #include "base/text/shell.h"
 #include "cmd/kedgectl/check/check.h"
 #include "cmd/kedgectl/check/kube.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/check/verbs.h"
 #include <signal.h>
 #include <stdlib.h>
 

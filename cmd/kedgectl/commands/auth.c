@@ -2,7 +2,7 @@
 #include "cmd/common/ops.h"
 #include "cmd/common/password.h"
 #include "cmd/common/session.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include <strings.h>
 
 #define TYPE(name) &etcdserverpb__auth_##name##_response__descriptor

@@ -7,7 +7,7 @@
 #include "cmd/common/output/json.h"
 #include "cmd/common/output/table.h"
 #include "cmd/common/printable.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include "grpc/backup.pb-c.h"
 #include <ctype.h>
 #include <inttypes.h>

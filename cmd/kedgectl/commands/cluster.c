@@ -2,7 +2,7 @@
 #include "base/cli/version_text.h"
 #include "base/text/gotext.h"
 #include "cmd/common/endpoints.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include "kv/cluster/alarm_name.h"
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* The elect command: campaigns in an election and leads until interrupted. With -l, it observes the leader instead. */
 #include "cmd/common/ops.h"
 #include "cmd/kedgectl/commands/lock_session.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 
 /* --- campaigning -------------------------------------------------------------------------------------------------- */
 

@@ -4,8 +4,8 @@
 #include "cmd/common/endpoints.h"
 #include "cmd/common/ops.h"
 #include "cmd/common/output/json.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include "cmd/kedgectl/status/usage.h"
-#include "cmd/kedgectl/verbs.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

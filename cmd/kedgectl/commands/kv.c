@@ -4,7 +4,7 @@
 #include "base/text/gotext.h"
 #include "cmd/common/ops.h"
 #include "cmd/common/session.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 
 /* --- get ---------------------------------------------------------------------------------------------------------- */
 

@@ -3,7 +3,7 @@
 #include "base/os/clock.h"
 #include "base/text/gotext.h"
 #include "cmd/common/session.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include <unistd.h>
 
 #define REOPEN_MS 100

@@ -1,7 +1,7 @@
 /* The lock command: holds a named lock until interrupted, or while a child command runs. */
 #include "cmd/kedgectl/commands/lock_session.h"
 #include "cmd/kedgectl/commands/spawn.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>

@@ -2,7 +2,7 @@
 #include "base/os/clock.h"
 #include "base/text/gotext.h"
 #include "cmd/common/endpoints.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include <stdio.h>
 
 /* --- defrag ------------------------------------------------------------------------------------------------------- */

@@ -4,7 +4,7 @@
 #include "cmd/common/ops.h"
 #include "cmd/kedgectl/commands/member_change.h"
 #include "cmd/kedgectl/commands/member_word.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include <strings.h>
 
 int verb_member_list(struct cli_call *call)

@@ -8,7 +8,7 @@
 #include "base/text/url.h"
 #include "cmd/common/printable.h"
 #include "cmd/kedgectl/commands/member_change.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include "core/quorum.h"
 #include <inttypes.h>
 #include <stdio.h>

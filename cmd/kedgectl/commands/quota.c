@@ -6,8 +6,8 @@
 #include "base/text/human.h"
 #include "base/text/size.h"
 #include "cmd/common/ops.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include "cmd/kedgectl/status/usage.h"
-#include "cmd/kedgectl/verbs.h"
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
 #include "base/text/gojson.h"
 #include "base/text/human.h"
 #include "cmd/common/endpoints.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include "grpc/insight.pb-c.h"
 #include <inttypes.h>
 #include <stdio.h>

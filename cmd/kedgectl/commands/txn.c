@@ -5,7 +5,7 @@
 #include "cmd/common/lines.h"
 #include "cmd/common/ops.h"
 #include "cmd/common/session.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include <stdlib.h>
 
 struct messages {

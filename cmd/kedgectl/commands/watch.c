@@ -8,10 +8,10 @@
 #include "cmd/common/lines.h"
 #include "cmd/common/ops.h"
 #include "cmd/common/session.h"
+#include "cmd/kedgectl/commands/local_member.h"
 #include "cmd/kedgectl/commands/spawn.h"
+#include "cmd/kedgectl/commands/verbs.h"
 #include "cmd/kedgectl/commands/watch_args.h"
-#include "cmd/kedgectl/local_member.h"
-#include "cmd/kedgectl/verbs.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>

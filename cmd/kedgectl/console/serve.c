@@ -2,7 +2,7 @@
 #include "base/net/listener.h"
 #include "cmd/kedgectl/console/fetch.h"
 #include "cmd/kedgectl/console/guard.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/console/verbs.h"
 #include "grpc/status/console/console.h"
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
 #include "cmd/common/endpoints.h"
 #include "cmd/common/page.h"
 #include "cmd/kedgectl/migrate/plan.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/migrate/verbs.h"
 #include "grpc/status/overview.h"
 #include "kv/cluster/v2_keys.h"
 #include <inttypes.h>

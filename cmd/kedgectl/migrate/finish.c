@@ -1,6 +1,6 @@
 /* The migrate finish command: raises a cluster version that is held at 3.5 or 3.6. */
 #include "cmd/common/endpoints.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/migrate/verbs.h"
 #include "grpc/migration.pb-c.h"
 
 const char migrate_finish_about[] =

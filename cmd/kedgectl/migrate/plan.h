@@ -2,7 +2,7 @@
 #ifndef CMD_KEDGECTL_MIGRATE_PLAN_H
 #define CMD_KEDGECTL_MIGRATE_PLAN_H
 
-#include "cmd/kedgeutl/preflight.h"
+#include "cmd/files/preflight.h"
 
 struct plan_member {
     uint64_t id;

@@ -13,7 +13,7 @@
 
 #include "base/net/loop.h"
 #include "cmd/common/signals.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/mirror/verbs.h"
 #include <stdio.h>
 #include <unistd.h>
 

@@ -10,7 +10,7 @@
 #include "cmd/kedgectl/snapshot/save_bucket.h"
 #include "cmd/kedgectl/snapshot/save_file.h"
 #include "cmd/kedgectl/snapshot/snapshot_source.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/snapshot/verbs.h"
 #include "snapshot/bbolt/reader.h"
 #include "snapshot/bbolt/stream_check.h"
 #include "snapshot/s3/object_url.h"

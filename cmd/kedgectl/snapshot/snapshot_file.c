@@ -1,7 +1,7 @@
 /* The snapshot status and snapshot restore commands, which run kedgeutl's code. etcdctl had them until 3.5, and many
  * guides still use them. */
-#include "cmd/kedgectl/verbs.h"
-#include "cmd/kedgeutl/commands.h"
+#include "cmd/kedgectl/snapshot/verbs.h"
+#include "cmd/snapshot/commands.h"
 #include <stdio.h>
 
 int verb_snapshot_status(struct cli_call *call)

@@ -5,7 +5,7 @@
 #include "base/text/human.h"
 #include "base/text/terminal.h"
 #include "cmd/common/printable.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/status/verbs.h"
 #include "core/health/diagnosis.h"
 #include "grpc/status/overview.h"
 #include <inttypes.h>

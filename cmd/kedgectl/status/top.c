@@ -7,7 +7,7 @@
 #include "cmd/common/output/print.h"
 #include "cmd/common/signals.h"
 #include "cmd/kedgectl/status/status.h"
-#include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgectl/status/verbs.h"
 #include "grpc/status/overview.h"
 #include <poll.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* Finds deleted keys in a snapshot file or a backup destination (--from). */
+#include "base/containers/keymap.h"
 #include "base/text/redact.h"
+#include "cmd/files/restore_point.h"
 #include "cmd/kedgectl/undelete/undelete.h"
-#include "cmd/kedgeutl/diff/diff_side.h"
-#include "cmd/kedgeutl/restore/restore_point.h"
 #include "snapshot/backup/backup_choose.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -135,7 +135,7 @@ static int state_read(struct undelete *u, struct backup_restore_goal aim, struct
     *s = (struct state){.u = u};
     keymap_init(&s->map, 0);
     int status = undelete_reach(u, &past);
-    status = status != CLI_OK ? status : diff_side_scan(u->session.call, &past, take_row, s, &facts);
+    status = status != CLI_OK ? status : restore_point_scan(u->session.call, &past, take_row, s, &facts);
     s->revision = past.at_revision != 0 ? past.at_revision : facts.revision;
     s->compacted = facts.compact_revision;
     s->older_backup = cli_given(u->session.call, "backup") ? 0 : backup_before(past.plan.lineage, s->compacted);

@@ -2,9 +2,9 @@
 #include "base/text/gojson.h"
 #include "base/text/human.h"
 #include "cmd/common/printable.h"
-#include "cmd/kedgeutl/commands.h"
-#include "cmd/kedgeutl/destination.h"
-#include "cmd/kedgeutl/formats.h"
+#include "cmd/files/destination.h"
+#include "cmd/files/formats.h"
+#include "cmd/kedgeutl/backup/commands.h"
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* backup prune: removes a lineage, or its old backups. A running cluster only ever prunes its own lineage. */
 #include "base/text/gotext.h"
-#include "cmd/kedgeutl/commands.h"
-#include "cmd/kedgeutl/destination.h"
+#include "cmd/files/destination.h"
+#include "cmd/kedgeutl/backup/commands.h"
 #include "snapshot/backup/backup_chain.h"
 #include "snapshot/backup/backup_retain.h"
 #include <inttypes.h>

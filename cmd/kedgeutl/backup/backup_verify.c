@@ -1,9 +1,9 @@
 /* backup verify: reads the backups of a destination with their WAL segments, as a restore would. Writes nothing. */
 #include "base/text/gojson.h"
 #include "cmd/common/printable.h"
-#include "cmd/kedgeutl/commands.h"
-#include "cmd/kedgeutl/destination.h"
-#include "cmd/kedgeutl/identity.h"
+#include "cmd/files/destination.h"
+#include "cmd/files/identity.h"
+#include "cmd/kedgeutl/backup/commands.h"
 #include "snapshot/backup/backup_chain.h"
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,12 +2,12 @@
  * from a backup or from a running server. */
 #include "base/text/escape.h"
 #include "base/text/gojson.h"
-#include "cmd/kedgeutl/commands.h"
+#include "cmd/files/formats.h"
+#include "cmd/files/identity.h"
+#include "cmd/files/restore_point.h"
+#include "cmd/kedgeutl/diff/commands.h"
 #include "cmd/kedgeutl/diff/diff_objects.h"
 #include "cmd/kedgeutl/diff/diff_side.h"
-#include "cmd/kedgeutl/formats.h"
-#include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/restore/restore_point.h"
 #include <stdio.h>
 
 #define TEXT(name, help)                                                                                               \

@@ -1,28 +1,14 @@
 /* Reads one side of a diff from a backup. Records arrive in revision order, so the last record of each key wins. */
 #include "cmd/kedgeutl/diff/diff_side.h"
 
-#include "base/error.h"
 #include "base/hash128.h"
 #include "base/text/gotext.h"
 #include "base/text/redact.h"
 #include "base/text/rfc3339.h"
-#include "cmd/kedgeutl/formats.h"
-#include "cmd/kedgeutl/member_files.h"
-#include "cmd/kedgeutl/restore/restore_point.h"
-#include "snapshot/input.h"
+#include "cmd/files/member_files.h"
+#include "cmd/files/restore_point.h"
 #include <stdlib.h>
 #include <unistd.h>
-
-#define STEP_ROWS 100000
-
-struct scan {
-    struct snapshot_visitor visitor; /* must be the first field */
-    struct kv_validation *content;
-    enum backend_table table; /* BACKEND_TABLES = an unknown bucket */
-    int64_t to;
-    diff_side_visitor *visit;
-    void *arg;
-};
 
 struct reading {
     struct cli_call *call;
@@ -44,18 +30,6 @@ void diff_side_add(struct cli_call *call, struct diff_side *side, struct diff_ke
     side->keys[side->count++] = key;
 }
 
-static int visit_bucket(struct snapshot_visitor *visitor, struct bytes name)
-{
-    struct scan *r = (struct scan *)visitor;
-    r->table = BACKEND_TABLES;
-    for (unsigned k = 0; k < SNAPSHOT_TABLES; k++) {
-        if (bytes_equal(name, bytes_str(backend_table_name(snapshot_tables[k])))) {
-            r->table = snapshot_tables[k];
-        }
-    }
-    return 0;
-}
-
 static struct diff_key *key_of(struct reading *r, struct bytes name)
 {
     struct keymap_node *node = keymap_find(&r->keys, name);
@@ -67,26 +41,6 @@ static struct diff_key *key_of(struct reading *r, struct bytes name)
     keymap_insert(&r->keys, &key->node, key->key);
     diff_side_add(r->call, r->side, key);
     return key;
-}
-
-static int visit_row(struct snapshot_visitor *visitor, struct bytes name, struct bytes value)
-{
-    struct scan *r = (struct scan *)visitor;
-    struct revision at;
-    struct row_fields fields;
-    bool gone;
-    int error = r->table == BACKEND_TABLES ? 0 : kv_validation_row(r->content, r->table, name, value);
-    if (error != 0 || r->table != BACKEND_KEY) {
-        return error;
-    }
-    if (row_revision_get(name, &at, &gone) != 0 || row_decode(value, &fields) != 0) {
-        return ERR_CORRUPT_DATA;
-    }
-    bool bump = fields.key.len == 0; /* a record that a restore added to bump the revision */
-    if (!bump && at.main <= r->to) {
-        r->visit(r->arg, at.main, gone, &fields);
-    }
-    return 0;
 }
 
 static void take_change(void *arg, int64_t revision, bool tombstone, const struct row_fields *row)
@@ -115,34 +69,6 @@ static int check_reach(const char *path, int64_t revision, const struct kv_valid
                           (long long)revision, (long long)from, (long long)facts->revision);
 }
 
-int diff_side_scan(struct cli_call *call, const struct restore_point *past, diff_side_visitor *visit, void *arg,
-                   struct kv_validation_facts *facts)
-{
-    struct scan scan = {.visitor = {.bucket = visit_bucket, .row = visit_row},
-                        .content = kv_validation_new(),
-                        .table = BACKEND_TABLES,
-                        .to = past->at_revision == 0 ? INT64_MAX : past->at_revision,
-                        .visit = visit,
-                        .arg = arg};
-    struct snapshot_input *input;
-    int result = snapshot_input_open(past->file, NULL, past->keys, true, &input);
-    snapshot_input_map(input);
-    result = result == 0 ? SNAPSHOT_MORE : result;
-    while (result == SNAPSHOT_MORE) {
-        result = snapshot_input_step(input, &scan.visitor, STEP_ROWS);
-    }
-    kv_validation_facts(scan.content, facts);
-    const char *reason = snapshot_input_reason(input);
-    if (result < 0 && *reason == '\0') {
-        reason = arena_printf(&call->arena, "%s: %s", redact_url(&call->arena, past->file),
-                              kv_validation_reason(scan.content));
-    }
-    int status = result >= 0 ? CLI_OK : cli_fail(CLI_ERROR, "%s", reason);
-    snapshot_input_close(input);
-    kv_validation_free(scan.content);
-    return status;
-}
-
 static int by_name(const void *a, const void *b)
 {
     return bytes_compare((*(struct diff_key *const *)a)->key, (*(struct diff_key *const *)b)->key);
@@ -156,7 +82,7 @@ static int read_backup(struct cli_call *call, const struct restore_point *past, 
     struct reading r = {.call = call, .prefix = prefix, .values = values, .side = out};
     struct kv_validation_facts facts;
     keymap_init(&r.keys, 0);
-    int status = diff_side_scan(call, past, take_change, &r, &facts);
+    int status = restore_point_scan(call, past, take_change, &r, &facts);
     keymap_free(&r.keys);
     out->revision = revision == 0 ? facts.revision : revision;
     status = status != CLI_OK ? status : check_reach(path, revision, &facts);

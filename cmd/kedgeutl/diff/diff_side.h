@@ -5,8 +5,6 @@
 
 #include "base/cli/cli.h"
 #include "base/containers/keymap.h"
-#include "kv/mvcc/row.h"
-#include "kv/recovery/validate.h"
 
 struct diff_key {
     struct keymap_node node;
@@ -18,7 +16,6 @@ struct diff_key {
 };
 
 struct backup_manifest;
-struct restore_point;
 
 struct diff_side {
     int64_t revision;
@@ -34,12 +31,6 @@ int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix,
 
 /* Returns the Unix time of the key's last change, or 0 if it is unknown. */
 int64_t diff_side_time(const struct diff_side *side, const struct diff_key *key);
-
-/* Calls `visit` for each change in a backup, oldest first, up to past->at_revision. The caller checks in *facts that
- * the backup has that revision. Returns CLI_OK, or prints an error and returns an exit status. */
-typedef void diff_side_visitor(void *arg, int64_t revision, bool tombstone, const struct row_fields *row);
-int diff_side_scan(struct cli_call *call, const struct restore_point *past, diff_side_visitor *visit, void *arg,
-                   struct kv_validation_facts *facts);
 
 /* diff_server.c */
 int diff_server_read(struct cli_call *call, const char *url, int64_t revision, struct bytes prefix, bool values,

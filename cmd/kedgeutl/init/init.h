@@ -3,12 +3,11 @@
 #ifndef CMD_KEDGEUTL_INIT_INIT_H
 #define CMD_KEDGEUTL_INIT_INIT_H
 
+#include "base/cli/cli.h"
 #include "cmd/kedgeutl/init/init_config.h"
 #include "cmd/kedgeutl/init/init_rotation.h"
 
 #define INIT_BACKUP_KEY "backup-key.txt"
-
-struct cli_call;
 
 struct init {
     struct arena *arena;
@@ -27,6 +26,8 @@ struct init {
 
 /* --- init_arguments.c: each returns NULL or an error -------------------------------------------------------------- */
 
+extern const struct cli_flag commands_init_flags[];
+extern const char commands_init_about[];
 const char *init_arguments_check(struct cli_call *call);
 const char *init_arguments_root(struct init *init, const struct cli_call *call);
 /* Describes a new cluster. */

@@ -1,6 +1,5 @@
 /* The command line of `kedgeutl init`. */
 #include "base/check.h"
-#include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/init/init.h"
 #include "snapshot/s3/object_url.h"
 #include <errno.h>
@@ -37,8 +36,8 @@ const struct cli_flag commands_init_flags[] = {
     {"backup-dir", 0, CLI_STRING, "", NULL, false, "where the members store backups: an absolute path on their hosts, or s3://BUCKET/PREFIX"},
     {"cert-days", 0, CLI_INT, "365", NULL, false, "validity of the member and client certificates, in days"},
     {"cluster-name", 0, CLI_STRING, "", NULL, false, "the name that the status page shows (default: the directory's name)"},
-    {"config-dir", 0, CLI_STRING, INIT_CONFIG_DIR, NULL, false, "where each member's directory will be on its host"},
-    {"data-dir", 0, CLI_STRING, INIT_DATA_DIR, NULL, false, "each member's data directory on its host"},
+    {"config-dir", 0, CLI_STRING, UNIT_CONFIG_DIR, NULL, false, "where each member's directory will be on its host"},
+    {"data-dir", 0, CLI_STRING, UNIT_DATA_DIR, NULL, false, "each member's data directory on its host"},
     {"force", 0, CLI_BOOL, "false", NULL, false, "with --rotate-ca: enter the next stage without asking the members; with --update: overwrite edits on the hosts"},
     {"renew", 0, CLI_BOOL, "false", NULL, false, "issue new certificates from the same CA; without --update, also copy them to renewal-N"},
     {"rotate-ca", 0, CLI_STRING, "", NULL, false, "enter this stage of a CA rotation: trust, clients, members or drop"},

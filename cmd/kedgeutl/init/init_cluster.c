@@ -25,7 +25,7 @@ static void fail_if(struct reading *r, size_t line, const char *problem)
 
 struct init_cluster init_cluster_empty(void)
 {
-    return (struct init_cluster){.config_dir = INIT_CONFIG_DIR, .extra_cas = "", .cert_days = INIT_DEFAULT_DAYS};
+    return (struct init_cluster){.config_dir = UNIT_CONFIG_DIR, .extra_cas = "", .cert_days = INIT_DEFAULT_DAYS};
 }
 
 const struct init_client *init_cluster_client(const struct init_cluster *cluster, const char *name)
@@ -122,7 +122,7 @@ static bool take_common(struct reading *r, const struct yaml_item *item, struct 
         take_settings(r, item, settings);
     } else if (strcmp(item->key, "config-dir") == 0) {
         *config_dir =
-            init_without_trailing_slashes(r->arena, take_text(r, item, "a directory, such as " INIT_CONFIG_DIR));
+            init_without_trailing_slashes(r->arena, take_text(r, item, "a directory, such as " UNIT_CONFIG_DIR));
     } else if (strcmp(item->key, "extra-cas") == 0) {
         *extra_cas = take_text(r, item, "the name of one PEM file");
         fail_if(r, item->line, **extra_cas == '/' ? "extra-cas must be relative to this file's directory" : NULL);

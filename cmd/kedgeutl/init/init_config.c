@@ -2,7 +2,7 @@
 #include "cmd/kedgeutl/init/init_config.h"
 
 #include "base/text/shell.h"
-#include "server/report/setup_files.h"
+#include "server/settings/setup_files.h"
 #include "snapshot/s3/object_url.h"
 
 /* --- a member's settings ------------------------------------------------------------------------------------------ */
@@ -45,7 +45,7 @@ struct init_settings init_config_settings(struct arena *arena, const struct init
         {"initial-cluster-state", state},
         {"cluster-name", ""},
         {INIT_TOKEN, ""},
-        {"data-dir", INIT_DATA_DIR},
+        {"data-dir", UNIT_DATA_DIR},
         {"bootstrap-file", arena_printf(arena, "%s/" INIT_BOOTSTRAP_FILE, member->config_dir)},
         {"client-transport-security.cert-file", certificate},
         {"client-transport-security.key-file", key},
@@ -73,8 +73,8 @@ struct init_settings init_config_settings(struct arena *arena, const struct init
 
 bool init_config_uses_unit(const struct init_member *member)
 {
-    return strcmp(member->config_dir, INIT_CONFIG_DIR) == 0 &&
-           strcmp(init_settings_text(&member->settings, "data-dir"), INIT_DATA_DIR) == 0;
+    return strcmp(member->config_dir, UNIT_CONFIG_DIR) == 0 &&
+           strcmp(init_settings_text(&member->settings, "data-dir"), UNIT_DATA_DIR) == 0;
 }
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
@@ -184,7 +184,7 @@ const char *init_config_urls(struct arena *arena, const struct init_settings *se
 const char *init_config_parse(struct arena *arena, const char *text, struct init_member *out)
 {
     struct yaml_file file;
-    *out = (struct init_member){.yaml = text, .config_dir = INIT_CONFIG_DIR, .extra_cas = ""};
+    *out = (struct init_member){.yaml = text, .config_dir = UNIT_CONFIG_DIR, .extra_cas = ""};
     const char *error = yaml_parse(&file, arena, bytes_str(text));
     error = error != NULL ? error : init_settings_read(arena, file.root, false, &out->settings);
     if (error != NULL) {

@@ -3,10 +3,8 @@
 #define CMD_KEDGEUTL_INIT_INIT_CONFIG_H
 
 #include "cmd/kedgeutl/init/init_cluster.h"
+#include "cmd/site/site_source.h"
 
-/* The directories of deploy/systemd/kedge.service. */
-#define INIT_CONFIG_DIR "/etc/kedge"
-#define INIT_DATA_DIR "/var/lib/kedge"
 /* --bootstrap-file, in a member's directory. It has a subdirectory of its own, which the unit lets the member write to. */
 #define INIT_BOOTSTRAP_FILE "bootstrap/pending"
 #define INIT_CONFIG_VARIABLE "ETCD_CONFIG_FILE="

@@ -22,9 +22,9 @@ static void print_copy(const struct init *init, const char *parent, const struct
 {
     struct arena *arena = init->arena;
     /* mkdir fails on a host that already has a member's configuration. */
-    const char *remote = start ? "mkdir " INIT_CONFIG_DIR " && tar -xC " INIT_CONFIG_DIR
+    const char *remote = start ? "mkdir " UNIT_CONFIG_DIR " && tar -xC " UNIT_CONFIG_DIR
                                  " && systemctl enable --now --no-block kedge"
-                               : "tar -xC " INIT_CONFIG_DIR;
+                               : "tar -xC " UNIT_CONFIG_DIR;
     printf("  tar -cC %s --owner=kedge --group=kedge . | ssh root@%s '%s'\n",
            shown(init, arena_printf(arena, "%s/%s", parent, member->name)), host_of(member), remote);
 }
@@ -134,7 +134,7 @@ void init_print_certificate_copies(const struct init *init)
            shown(init, "members"));
     for (size_t i = 0; init->cluster.members.items[0].uses_unit && i < init->cluster.members.count; i++) {
         const struct init_member *member = &init->cluster.members.items[i];
-        printf("  tar -cC %s --owner=kedge --group=kedge " CERTIFICATE_FILES " | ssh root@%s 'tar -xC " INIT_CONFIG_DIR
+        printf("  tar -cC %s --owner=kedge --group=kedge " CERTIFICATE_FILES " | ssh root@%s 'tar -xC " UNIT_CONFIG_DIR
                "'\n",
                shown(init, arena_printf(init->arena, "members/%s", member->name)), host_of(member));
     }

@@ -2,9 +2,9 @@
 #include "cmd/kedgeutl/init/init_settings.h"
 
 #include "base/text/gotext.h"
+#include "base/text/yaml_scalar.h"
 #include "server/config/file_keys.h"
 #include "server/config/units.h"
-#include "server/config/yaml_scalar.h"
 #include <inttypes.h>
 #include <strings.h>
 

@@ -3,8 +3,8 @@
 #ifndef CMD_KEDGEUTL_INIT_INIT_SETTINGS_H
 #define CMD_KEDGEUTL_INIT_INIT_SETTINGS_H
 
+#include "base/text/yaml.h"
 #include "cmd/kedgeutl/init/init_text.h"
-#include "server/config/yaml.h"
 
 /* The retention of a new cluster. It is not among the defaults, which an update would also apply to an existing one. */
 #define INIT_BACKUP_KEEP "last=7,hourly=24,daily=7,weekly=4,wal=7d"

@@ -2,7 +2,7 @@
 #include "cmd/kedgeutl/init/init_text.h"
 
 #include "base/text/gotext.h"
-#include "server/config/yaml_scalar.h"
+#include "base/text/yaml_scalar.h"
 
 /* Go's quoting is also YAML's. */
 const char *init_yaml_word(struct arena *arena, const char *text)

@@ -4,7 +4,7 @@
 
 #include "cmd/kedgeutl/init/init_cluster.h"
 #include "cmd/kedgeutl/plan/plan_decide.h"
-#include "server/report/setup_files.h"
+#include "server/settings/setup_files.h"
 
 #define PLAN_STEPS_FILE "steps.sh"
 

@@ -158,7 +158,7 @@ void plan_print_script(const struct plan_survey *survey, const struct plan *plan
     const char *root = survey->root;
     root = shell_quote(arena, *root == '/' || *root == '.' ? root : arena_printf(arena, "./%s", root));
     buffer_printf(out, "sh -e <<'END'\ncd %s\n. ./" PLAN_STEPS_FILE "\n", root);
-    if (strcmp(survey->hosts[0].wanted->config_dir, INIT_CONFIG_DIR) != 0) {
+    if (strcmp(survey->hosts[0].wanted->config_dir, UNIT_CONFIG_DIR) != 0) {
         buffer_printf(out, "config_dir=%s\n", survey->hosts[0].wanted->config_dir);
     }
     buffer_printf(out, "%s", survey->force ? "overwrite_edits=true\n" : "");

@@ -1,5 +1,5 @@
 /* Audit records as JSON lines: which client accessed which keys, and with what result. They never contain a value, a
- * password or a token. This module only formats them; the thread in server/report/audit_log.h writes them.
+ * password or a token. This module only formats them; the thread in server/audit/audit_log.h writes them.
  *
  * Thread: event loop only. */
 #ifndef GRPC_SERVICE_OBSERVE_AUDIT_H

@@ -2,8 +2,7 @@
 #include "cmd/kedgectl/undelete/objects/source.h"
 
 #include "base/text/redact.h"
-#include "cmd/kedgeutl/diff/diff_side.h"
-#include "cmd/kedgeutl/restore/restore_point.h"
+#include "cmd/files/restore_point.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -179,7 +178,7 @@ static int read_backup(struct object_source *s)
     int status = undelete_reach(u, &past);
     const int64_t chosen = past.at_revision;
     past.at_revision = 0; /* later changes show which work has finished */
-    status = status != CLI_OK ? status : diff_side_scan(u->session.call, &past, take_row, s, &facts);
+    status = status != CLI_OK ? status : restore_point_scan(u->session.call, &past, take_row, s, &facts);
     restore_point_end(&past);
     s->compacted = facts.compact_revision > 1 ? facts.compact_revision : 1;
     s->end = facts.revision;

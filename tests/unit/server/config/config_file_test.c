@@ -1,8 +1,8 @@
 /* Configuration files: YAML's forms and limits, settings that must not be ignored, and secrets. tests/interop/config
  * compares the reader with etcd's. */
+#include "base/text/yaml.h"
 #include "server/config/flags.h"
 #include "server/config/units.h"
-#include "server/config/yaml.h"
 #include "tests/support/captured.h"
 
 #include <setjmp.h>

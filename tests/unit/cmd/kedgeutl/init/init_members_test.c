@@ -28,7 +28,7 @@ static void test_an_address_gives_urls_that_the_configuration_file_keeps(void **
         assert_null(init_member_parse(&arena, cases[i][0], &member));
         const struct init_members members = {&member, 1};
         struct init_cluster cluster = {.members = members};
-        member.config_dir = INIT_CONFIG_DIR;
+        member.config_dir = UNIT_CONFIG_DIR;
         const struct init_settings settings = init_config_settings(&arena, &cluster, &member, "new", "");
         const char *file = init_config_member(&arena, &settings);
         assert_null(init_config_parse(&arena, file, &again));
