@@ -42,7 +42,8 @@ static void add_to_side(struct history_side *side, const Kedgepb__History *membe
         side->members[at] = side->members[at - 1];
     }
     side->members[at] = member;
-    side->has_quorum |= member->has_leader || quorum_is_met(side->count, side->members[0]->voters);
+    side->voters += member->standing == NULL || !member->standing->learner;
+    side->has_quorum |= member->has_leader || quorum_is_met(side->voters, side->members[0]->voters);
 }
 
 static void add(struct arena *arena, struct histories *histories, const Kedgepb__History *member, size_t capacity)

@@ -13,6 +13,7 @@
 struct history_side {
     const Kedgepb__History **members; /* the highest revision first */
     size_t count;
+    size_t voters; /* among `members` */
     bool has_quorum;
 };
 

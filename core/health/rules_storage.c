@@ -48,7 +48,11 @@ void check_files(struct report *report)
     if (members.count == 0) {
         return;
     }
-    bool others_serve = view->leader != 0 && quorum_can_spare(members.count, view->voters);
+    size_t voters = 0;
+    for (size_t i = 0; i < members.count; i++) {
+        voters += !members.members[i]->learner;
+    }
+    const bool others_serve = view->leader != 0 && quorum_can_spare(voters, view->voters);
     mark_explained(members);
     Kedgepb__Finding *finding = report_finding(
         report, FINDING_FILES_MISSING, members,

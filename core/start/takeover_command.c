@@ -109,7 +109,7 @@ bool takeover_site_is_foreign(const struct takeover_site *site, const struct sur
 
 /* --- obstacles ---------------------------------------------------------------------------------------------------- */
 
-static size_t count_voters(const struct takeover_site *site)
+size_t takeover_site_voters(const struct takeover_site *site)
 {
     size_t voters = 0;
     for (size_t i = 0; i < site->member_count; i++) {
@@ -127,7 +127,7 @@ static bool has_hidden_quorum(const struct takeover_site *site)
         running += site->replies[i].failure == NULL || site->replies[i].untrusted;
         untrusted += site->replies[i].untrusted;
     }
-    return untrusted > 0 && quorum_is_met(running, count_voters(site));
+    return untrusted > 0 && quorum_is_met(running, takeover_site_voters(site));
 }
 
 enum takeover_obstacle takeover_find_obstacle(const struct takeover_site *site)
@@ -318,7 +318,7 @@ struct recovery_choice recovery_choose(const struct takeover_site *site, const s
             note_survivor(site, member, &s);
         }
     }
-    const size_t voters = count_voters(site);
+    const size_t voters = takeover_site_voters(site);
     const bool comparable =
         backups->state == BACKUPS_OWN_LINEAGE || (backups->state == BACKUPS_OTHER_LINEAGE && s.best.index == 0);
     const struct {

@@ -32,6 +32,7 @@ struct takeover_site {
 };
 
 void takeover_site_combine(struct takeover_site *site, struct arena *arena);
+size_t takeover_site_voters(const struct takeover_site *site);
 bool takeover_site_is_self(const struct takeover_site *site, const struct kv_member *member);
 /* As survey_reply_of. */
 const struct survey_reply *takeover_site_reply(const struct takeover_site *site, const struct kv_member *member);

@@ -55,7 +55,7 @@ static void warn_of_silent_members(const struct site *site, const struct takeove
             timeouts += reply->timed_out;
         }
     }
-    if (quorum_is_met(timeouts, found->member_count)) {
+    if (quorum_is_met(timeouts, takeover_site_voters(found))) {
         warn(count, "connections to %s timed out, so they may be only paused or cut off.", timed_out);
     }
     /* Recoveries do not dismiss each other. */

@@ -59,6 +59,16 @@ def test_a_refused_certificate_is_not_a_member_that_is_down(cluster, m1, m3):
     done(m1, "restore", f"--identity={cluster.key}")
 
 
+def test_a_learner_does_not_hide_a_paused_quorum(cluster, m1, m2, m3):
+    cluster.said("member", "add", "m4", "--learner", f"--peer-urls=https://127.0.0.1:{free_port()}", at=m1)
+    m1.stop()
+    send(signal.SIGSTOP, m2, m3)
+    said = done(m1, "restore", f"--identity={cluster.key}")
+    m2.kill()
+    m3.kill()
+    assert re.search("connections to m[23], m[23] timed out", said)
+
+
 def test_a_restore_warns_of_members_that_are_only_paused(cluster, m1, m2, m3):
     m1.kill()
     send(signal.SIGSTOP, m2, m3)

@@ -706,6 +706,22 @@ static void test_the_advice_has_the_commands_to_keep_either_history(void **state
     expect_advice("member add 'it'\\''s; c' --peer-urls", true);
 }
 
+static void test_a_learner_is_no_part_of_a_quorum(void **state)
+{
+    (void)state;
+    static Kedgepb__Standing standing = KEDGEPB__STANDING__INIT;
+    standing.learner = true;
+    split_histories();
+    m[A].history.standing = &standing;
+    m[A].history.has_leader = m[B].history.has_leader = false;
+    expect_advice("lose the data on c: it has no quorum", true);
+
+    reset(2);
+    members[A].learner = true;
+    m[A].vitals.files_missing = true;
+    expect("files-missing/warning/a", "the other members continue");
+}
+
 /* --- combinations ------------------------------------------------------------------------------------------------- */
 
 static void test_all_findings_are_reported_most_severe_first(void **state)
@@ -1090,6 +1106,7 @@ int main(void)
         cmocka_unit_test_setup(test_the_caller_finds_histories_that_do_not_know_of_each_other, set_up),
         cmocka_unit_test_setup(test_voters_are_compared_only_at_a_common_index, set_up),
         cmocka_unit_test_setup(test_the_advice_has_the_commands_to_keep_either_history, set_up),
+        cmocka_unit_test_setup(test_a_learner_is_no_part_of_a_quorum, set_up),
         cmocka_unit_test_setup(test_all_findings_are_reported_most_severe_first, set_up),
         cmocka_unit_test_setup(test_nobody_is_told_to_start_a_running_member, set_up),
         cmocka_unit_test_setup(test_a_member_that_lags_by_seconds_is_named, set_up),
