@@ -134,10 +134,10 @@ void cli_print_usage(const struct cli_program *program, const struct cli_command
 void cli_print_help(const struct cli_program *program, const struct cli_command *command, struct buffer *out);
 void cli_print_globals(const struct cli_program *program, struct buffer *out); /* the "options" command */
 void cli_print_markdown(const struct cli_program *program, struct buffer *out);
-void cli_print_man(const struct cli_program *program, struct buffer *out);
 /* Prints only the command sections. */
 void cli_print_markdown_commands(const struct cli_program *program, struct buffer *out);
-void cli_print_man_commands(const struct cli_program *program, struct buffer *out);
+/* Prints a flag as a row of a Markdown table. `extra` is a cell before the description, or NULL. */
+void cli_print_markdown_flag(const struct cli_flag *flag, const char *type, const char *extra, struct buffer *out);
 /* Prints the completion script for "bash", "zsh", "fish" or "powershell". Returns false for any other shell. */
 bool cli_print_completion(const struct cli_program *program, const char *shell, struct buffer *out);
 

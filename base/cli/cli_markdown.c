@@ -79,14 +79,17 @@ static void print_paragraphs(struct buffer *out, const char *text)
     }
 }
 
-static void print_flag_row(struct buffer *out, const struct cli_flag *flag)
+void cli_print_markdown_flag(const struct cli_flag *flag, const char *type, const char *extra, struct buffer *out)
 {
-    char shorthand[8] = "";
+    const char *quote = *flag->preset == '\0' ? "" : "`";
+    buffer_printf(out, "| ");
     if (flag->shorthand != 0) {
-        snprintf(shorthand, sizeof shorthand, "`-%c`, ", flag->shorthand);
+        buffer_printf(out, "`-%c`, ", flag->shorthand);
     }
-    buffer_printf(out, "| %s`--%s` | %s | %s%s%s | ", shorthand, flag->name, cli_type_name(flag->type),
-                  *flag->preset == '\0' ? "" : "`", flag->preset, *flag->preset == '\0' ? "" : "`");
+    buffer_printf(out, "`--%s` | %s | %s%s%s | ", flag->name, type, quote, flag->preset, quote);
+    if (extra != NULL) {
+        buffer_printf(out, "%s | ", extra);
+    }
     print_cell(out, flag->help);
     if (flag->allowed != NULL) {
         buffer_printf(out, " (");
@@ -103,7 +106,7 @@ static void print_flag_table(struct buffer *out, const struct cli_flag_list *lis
     }
     buffer_printf(out, "\n| flag | type | default | description |\n|---|---|---|---|\n");
     for (size_t i = 0; i < list->count; i++) {
-        print_flag_row(out, list->flags[i]);
+        cli_print_markdown_flag(list->flags[i], cli_type_name(list->flags[i]->type), NULL, out);
     }
 }
 

@@ -2,7 +2,7 @@
  * is not installed. */
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/commands.h"
-#include "server/config/flags.h"
+#include "cmd/man/pages.h"
 #include <stdio.h>
 
 int main(int argc, char **argv)
@@ -10,11 +10,11 @@ int main(int argc, char **argv)
     const char *name = argc == 2 ? argv[1] : "";
     struct buffer page = {0};
     if (strcmp(name, "kedge") == 0) {
-        flags_print_man(&page);
+        pages_server_manual(&page);
     } else if (strcmp(name, "kedgectl") == 0) {
-        cli_print_man(&kedgectl, &page);
+        pages_tool_manual(&kedgectl, &page);
     } else if (strcmp(name, "kedgeutl") == 0) {
-        cli_print_man(&kedgeutl, &page);
+        pages_tool_manual(&kedgeutl, &page);
     } else {
         fprintf(stderr, "usage: man kedge|kedgectl|kedgeutl\n");
         return 1;

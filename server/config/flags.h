@@ -140,9 +140,7 @@ void flags_note_file(struct config *c, struct flags_given *given, struct bytes t
 /* Returns an error if such a setting was noted and the member would write unencrypted backups; otherwise NULL. */
 const char *flags_check_encryption(struct config *c, const struct flags_given *given);
 
-void flags_print_usage(struct buffer *out);    /* the short form, for stderr */
-void flags_print_help(struct buffer *out);     /* every flag */
-void flags_print_markdown(struct buffer *out); /* docs/reference/kedge.md */
-void flags_print_man(struct buffer *out);      /* the manual page */
+void flags_print_usage(struct buffer *out); /* the short form, for stderr */
+void flags_print_help(struct buffer *out);  /* every flag */
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/cli/wrap.h"
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/commands.h"
+#include "cmd/man/pages.h"
 #include "server/config/flags.h"
 
 #include <setjmp.h>
@@ -326,7 +327,7 @@ static void test_manual_pages_have_every_command_and_flag(void **state)
     for (size_t p = 0; p < PROGRAMS; p++) {
         const struct cli_program *program = programs[p];
         struct buffer page = {0};
-        cli_print_man(program, &page);
+        pages_tool_manual(program, &page);
         for (size_t i = 0; i < program->command_count; i++) {
             const struct cli_command *command = &program->commands[i];
             char heading[300];
@@ -342,7 +343,7 @@ static void test_manual_pages_have_every_command_and_flag(void **state)
         buffer_free(&page);
     }
     struct buffer page = {0};
-    flags_print_man(&page);
+    pages_server_manual(&page);
     for (size_t i = 0; i < flag_count; i++) {
         if (flag_table[i].section != NULL) {
             expect_contains(&page, escaped(flag_table[i].name));

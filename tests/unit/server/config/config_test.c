@@ -1,4 +1,5 @@
 /* Flags, variables and what is made of them. Errors go to stderr, which stays visible: a test that fails tells why. */
+#include "cmd/man/pages.h"
 #include "server/config/config.h"
 #include "server/config/flags.h"
 #include "tests/support/captured.h"
@@ -622,7 +623,7 @@ static void test_the_documentation_is_what_the_table_gives(void **state)
     static char recorded[65536];
     struct buffer text = {0};
     const char *path = "docs/reference/kedge.md";
-    flags_print_markdown(&text);
+    pages_server_reference(&text);
     if (getenv("UPDATE_DOCS") != NULL) {
         FILE *file = fopen(path, "w");
         assert_non_null(file);

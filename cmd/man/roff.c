@@ -1,5 +1,5 @@
 /* Writes man(7) macros and escapes text for them. */
-#include "base/cli/roff.h"
+#include "cmd/man/roff.h"
 #include "base/version.h"
 #include <ctype.h>
 #include <stdbool.h>

@@ -1,6 +1,6 @@
 /* Writes manual pages with man(7) macros. Text is escaped so that it never becomes a roff request or escape. */
-#ifndef BASE_CLI_ROFF_H
-#define BASE_CLI_ROFF_H
+#ifndef CMD_MAN_ROFF_H
+#define CMD_MAN_ROFF_H
 
 #include "base/bytes.h"
 

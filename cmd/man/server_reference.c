@@ -1,5 +1,6 @@
 /* Generates docs/reference/kedge.md from the flag table. */
 #include "base/text/yaml.h"
+#include "cmd/man/pages.h"
 #include "server/config/flags.h"
 #include "server/proxy/proxy.h"
 
@@ -22,9 +23,8 @@ static void print_flag(struct buffer *out, const struct flag_info *flag)
     };
     static const char *const agreements[] = {
         [FLAG_MAY_DIFFER] = "", [FLAG_SHOULD_AGREE] = "should", [FLAG_MUST_AGREE] = "must"};
-    const char *quote = *flag->preset == '\0' ? "" : "`";
-    buffer_printf(out, "| `--%s` | %s | %s%s%s | %s | %s |\n", flag->name, types[flag->type], quote, flag->preset,
-                  quote, agreements[flag->agreement], flag->help);
+    struct cli_flag row = {.name = flag->name, .preset = flag->preset, .help = flag->help};
+    cli_print_markdown_flag(&row, types[flag->type], agreements[flag->agreement], out);
 }
 
 static void print_sections(struct buffer *out)
@@ -173,7 +173,7 @@ static void print_moot(struct buffer *out)
     flags_print_removed(out);
 }
 
-void flags_print_markdown(struct buffer *out)
+void pages_server_reference(struct buffer *out)
 {
     buffer_printf(
         out, "# kedge: flags\n\n"

@@ -1,7 +1,9 @@
-/* Generates a program's manual page from its command table. */
-#include "base/cli/cli.h"
+/* Generates the manual pages from the tables of flags and commands. */
 #include "base/cli/cli_list.h"
-#include "base/cli/roff.h"
+#include "cmd/man/pages.h"
+#include "cmd/man/roff.h"
+#include "server/config/flags.h"
+#include "server/proxy/proxy.h"
 #include <ctype.h>
 #include <stdio.h>
 
@@ -16,18 +18,20 @@ static void print_sentence(struct buffer *out, const char *text)
     buffer_free(&sentence);
 }
 
-static void print_flag(struct buffer *out, const struct cli_flag *flag)
+/* `choices` introduces the allowed values. */
+static void print_flag(struct buffer *out, const struct cli_flag *flag, const char *value, const char *choices)
 {
     struct buffer term = {0}, text = {0};
-    const char *type = cli_type_name(flag->type);
     if (flag->shorthand != 0) {
         buffer_printf(&term, "-%c, ", flag->shorthand);
     }
     buffer_printf(&term, "--%s", flag->name);
     buffer_append(&term, "", 1);
-    buffer_printf(&text, "%c%s.", toupper((unsigned char)flag->help[0]), flag->help + 1);
+    if (*flag->help != '\0') {
+        buffer_printf(&text, "%c%s.", toupper((unsigned char)flag->help[0]), flag->help + 1);
+    }
     if (flag->allowed != NULL) {
-        buffer_printf(&text, " Allowed values: %s.", flag->allowed);
+        buffer_printf(&text, " %s %s.", choices, flag->allowed);
     }
     if (*flag->preset != '\0' && flag->type != CLI_BOOL) {
         buffer_printf(&text, " Default: %s.", flag->preset);
@@ -36,7 +40,7 @@ static void print_flag(struct buffer *out, const struct cli_flag *flag)
     }
     buffer_printf(&text, "%s", flag->later ? " Not supported by kedge yet." : "");
     buffer_append(&text, "", 1);
-    roff_entry(out, (const char *)term.data, *type == '\0' ? NULL : type, (const char *)text.data);
+    roff_entry(out, (const char *)term.data, *value == '\0' ? NULL : value, (const char *)text.data);
     buffer_free(&term);
     buffer_free(&text);
 }
@@ -44,7 +48,7 @@ static void print_flag(struct buffer *out, const struct cli_flag *flag)
 static void print_flags(struct buffer *out, const struct cli_flag_list *list)
 {
     for (size_t i = 0; i < list->count; i++) {
-        print_flag(out, list->flags[i]);
+        print_flag(out, list->flags[i], cli_type_name(list->flags[i]->type), "Allowed values:");
     }
 }
 
@@ -68,7 +72,7 @@ static void print_command(struct buffer *out, const struct cli_program *program,
     print_flags(out, &list);
 }
 
-void cli_print_man_commands(const struct cli_program *program, struct buffer *out)
+static void print_commands(const struct cli_program *program, struct buffer *out)
 {
     const char *group = NULL;
     for (size_t i = 0; i < program->command_count; i++) {
@@ -117,7 +121,7 @@ static void print_environment(struct buffer *out, const struct cli_program *prog
     roff_entry(out, "NO_COLOR", NULL, "If set, output is not colored, even on a terminal.");
 }
 
-void cli_print_man(const struct cli_program *program, struct buffer *out)
+void pages_tool_manual(const struct cli_program *program, struct buffer *out)
 {
     struct cli_flag_list globals = {0};
     char brief[128];
@@ -131,10 +135,48 @@ void cli_print_man(const struct cli_program *program, struct buffer *out)
     roff_section(out, "description");
     roff_text(out, "Flags may appear anywhere, as --name value or --name=value; \"--\" ends flag parsing. A command "
                    "name may be shortened to any unique prefix.\n");
-    cli_print_man_commands(program, out);
+    print_commands(program, out);
     roff_section(out, "global flags");
     print_flags(out, &globals);
     print_environment(out, program);
     print_exits(out);
     roff_see_also(out, program->name);
+}
+
+static void print_server_flags(struct buffer *out)
+{
+    const char *section = NULL;
+    for (const struct flag_info *flag = flag_table; flag < flag_table + flag_count; flag++) {
+        if (flag->section == NULL) {
+            continue;
+        }
+        if (section == NULL || strcmp(section, flag->section) != 0) {
+            section = flag->section;
+            roff_subsection(out, section);
+        }
+        /* As a string, a bool also shows its default. */
+        struct cli_flag entry = {flag->name, 0, CLI_STRING, flag->preset, flag->allowed, false, flag->help};
+        print_flag(out, &entry, "", "One of");
+    }
+}
+
+void pages_server_manual(struct buffer *out)
+{
+    roff_begin(out, "kedge", "distributed key-value store, a drop-in replacement for etcd");
+    roff_section(out, "synopsis");
+    buffer_printf(out, "\\fBkedge\\fR [\\fIflag\\fR ...]\n.br\n\\fBkedge gateway start\\fR [\\fIflag\\fR ...]\n"
+                       ".br\n\\fBkedge grpc-proxy start\\fR [\\fIflag\\fR ...]\n");
+    roff_section(out, "description");
+    roff_text(out, "Runs one member of a cluster. kedge has the same flags, environment variables, client API, peer "
+                   "protocol, log format and snapshot format as etcd, so either can replace the other.\n");
+    roff_section(out, "flags");
+    print_server_flags(out);
+    roff_section(out, "proxy commands");
+    print_commands(&proxy_commands, out);
+    roff_section(out, "environment");
+    roff_entry(out, "ETCD_*", NULL,
+               "A flag that is not on the command line is read from its environment variable, for example --max-wals "
+               "from ETCD_MAX_WALS.");
+    roff_entry(out, "KEDGE_*", NULL, "Environment variables for the flags that only kedge has.");
+    roff_see_also(out, "kedge");
 }
