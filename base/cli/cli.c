@@ -428,7 +428,7 @@ static const struct cli_command *find_command(struct cli_call *call, int *argc, 
         int at = first_plain(call, *argc, argv);
         const struct cli_command *child = at == *argc ? NULL : cli_child(call->program, command, argv[at]);
         if (child == NULL) {
-            bool group = command == NULL || (command->run == NULL && !command->later);
+            bool group = command == NULL || command->run == NULL;
             bool asks = command != NULL && at < *argc && strcmp(argv[at], "help") == 0; /* "member help" */
             *unknown = group && !asks && at < *argc ? argv[at] : NULL;
             return command;
@@ -447,14 +447,6 @@ static int show_help(const struct cli_call *call)
     wrap_put(stdout, &text);
     buffer_free(&text);
     return CLI_OK;
-}
-
-/* Rejects a command that is not implemented yet, adding its `about` text if it has one. */
-static int fail_later(const struct cli_program *program, const struct cli_command *command)
-{
-    bool more = command->about != NULL;
-    return cli_fail(CLI_BAD_FEATURE, "%s %s: not supported by kedge yet%s%s", program->name, command->path,
-                    more ? ". " : "", more ? command->about : "");
 }
 
 /* Finds a flag with spaces around "=" ("--endpoints = a:1"), whose value is mistaken for a command. NULL if none. */
@@ -484,11 +476,7 @@ static int dispatch(struct cli_call *call, int argc, char **argv)
                    ? cli_fail_unknown(call->program, command, unknown)
                    : cli_fail(CLI_ERROR, "%s = %s: remove the spaces around the \"=\" of the flag", torn, unknown);
     }
-    bool good = cli_parse(call, command, argc, argv, &error);
-    if (command != NULL && command->later && !(good && cli_bool(call, "help"))) {
-        return fail_later(call->program, command);
-    }
-    if (!good) {
+    if (!cli_parse(call, command, argc, argv, &error)) {
         return cli_fail_usage(call, "%s", error);
     }
     if (cli_bool(call, "help")) {

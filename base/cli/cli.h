@@ -2,7 +2,7 @@
  * documentation. The syntax is etcdctl's (pflag and cobra): "--name value", "--name=value", "-n value", flags
  * anywhere, "--" ends the flags, and a command name may be shortened to a unique prefix.
  *
- * An etcd command or flag that is not implemented yet is rejected by name. */
+ * An etcd flag that is not implemented yet is rejected by name. */
 #ifndef BASE_CLI_CLI_H
 #define BASE_CLI_CLI_H
 
@@ -35,7 +35,6 @@ struct cli_flag {
 struct cli_call;
 typedef int cli_run(struct cli_call *call); /* returns the exit status */
 
-/* For a command that is not implemented yet (`later`), `about` says when it will be. */
 struct cli_command {
     const char *path;  /* "lease grant" */
     const char *group; /* heading in the help, for top-level commands */
@@ -45,8 +44,7 @@ struct cli_command {
     const struct cli_flag *flags; /* or NULL */
     bool pass_flags;              /* subcommands inherit the flags */
     bool hidden;
-    bool later;   /* an etcd command that is not implemented yet */
-    cli_run *run; /* NULL: a command group, or not implemented */
+    cli_run *run; /* NULL: a command group */
 };
 
 struct cli_program {

@@ -167,27 +167,6 @@ static void print_command_section(struct buffer *out, const struct cli_program *
     print_command_flags(out, program, command);
 }
 
-/* Commands that are unsupported for the same reason are adjacent in the table. */
-static void print_later(struct buffer *out, const struct cli_program *program)
-{
-    const char *reason = "";
-    bool any = false;
-    for (size_t i = 0; i < program->command_count; i++) {
-        const struct cli_command *c = &program->commands[i];
-        if (!c->later) {
-            continue;
-        }
-        buffer_printf(out, "%s", any ? "" : "\n## Not supported yet\n\n");
-        any = true;
-        if (c->about != NULL && strcmp(c->about, reason) != 0) {
-            reason = c->about;
-            print_paragraphs(out, reason);
-            buffer_printf(out, "\n\n");
-        }
-        buffer_printf(out, "- `%s`\n", c->path);
-    }
-}
-
 void cli_print_markdown_commands(const struct cli_program *program, struct buffer *out)
 {
     print_shared_flags(out, program);
@@ -216,7 +195,6 @@ void cli_print_markdown(const struct cli_program *program, struct buffer *out)
         print_flag_table(out, &globals);
     }
     cli_print_markdown_commands(program, out);
-    print_later(out, program);
 }
 
 int cli_run_markdown(struct cli_call *call)

@@ -77,16 +77,6 @@ static bool has_children(const struct cli_program *program, const struct cli_com
     return false;
 }
 
-/* A command group counts as not implemented if none of its commands is implemented. */
-static bool is_later(const struct cli_program *program, const struct cli_command *command)
-{
-    bool all = has_children(program, command);
-    for (size_t i = 0; i < program->command_count && all; i++) {
-        all = !cli_is_child(command, &program->commands[i]) || program->commands[i].later;
-    }
-    return command->later || all;
-}
-
 static int name_width(const struct cli_program *program, const struct cli_command *parent)
 {
     int width = 10;
@@ -98,12 +88,10 @@ static int name_width(const struct cli_program *program, const struct cli_comman
     return width;
 }
 
-static void print_child(struct buffer *out, const struct cli_command *child, bool later, int width)
+static void print_child(struct buffer *out, const struct cli_command *child, int width)
 {
-    char text[256];
-    snprintf(text, sizeof text, "%s%s", child->brief, later ? " (not yet)" : "");
     buffer_printf(out, "  %-*s  ", width, cli_name(child));
-    wrap_words(out, text, width + 4, width + 4);
+    wrap_words(out, child->brief, width + 4, width + 4);
     buffer_append(out, "\n", 1);
 }
 
@@ -120,7 +108,7 @@ static void print_children(const struct cli_program *program, const struct cli_c
             group = child->group == NULL ? "Commands" : child->group;
             buffer_printf(out, "\n%s:\n", group);
         }
-        print_child(out, child, is_later(program, child), width);
+        print_child(out, child, width);
     }
 }
 
@@ -167,10 +155,6 @@ void cli_print_help(const struct cli_program *program, const struct cli_command 
     if (command != NULL && command->about != NULL) {
         buffer_append(out, "\n", 1);
         wrap_text(out, command->about);
-    }
-    if (command != NULL && command->later) {
-        buffer_append(out, "\n", 1);
-        wrap_text(out, "Not supported by kedge yet.");
     }
     buffer_append(out, "\n", 1);
     cli_print_usage(program, command, out);

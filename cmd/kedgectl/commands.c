@@ -441,11 +441,10 @@ static const char watch_about[] =
     "\n"
     "With --write-out=kubernetes, each event is one line of JSON with a type and an object, as in the Kubernetes API.";
 
-#define VERB(path, args, brief, about, flags, run) {path, NULL, args, brief, about, flags, false, false, false, run}
-#define TOP(path, group, args, brief, about, flags, run) {path, group, args, brief, about, flags, false, false, false, run}
-#define GROUP(path, group, brief) {path, group, "", brief, NULL, NULL, false, false, false, NULL}
-#define MISSING(path, group, args, brief) {path, group, args, brief, NULL, NULL, false, false, true, NULL}
-#define HIDDEN(path, run) {path, NULL, "", "", NULL, NULL, false, true, false, run}
+#define VERB(path, args, brief, about, flags, run) {path, NULL, args, brief, about, flags, false, false, run}
+#define TOP(path, group, args, brief, about, flags, run) {path, group, args, brief, about, flags, false, false, run}
+#define GROUP(path, group, brief) {path, group, "", brief, NULL, NULL, false, false, NULL}
+#define HIDDEN(path, run) {path, NULL, "", "", NULL, NULL, false, true, run}
 
 static const struct cli_command commands[] = {
     TOP("get", KV, "<key> [range_end]", "Get a key or a range of keys", get_about, get_flags, verb_get),
@@ -469,7 +468,7 @@ static const struct cli_command commands[] = {
     VERB("lease keep-alive", "<leaseID>", "Keep a lease alive by renewing it", NULL, keep_alive_flags,
          verb_lease_keep_alive),
 
-    {"endpoint", MAINTENANCE, "", "Inspect individual endpoints", NULL, endpoint_flags, true, false, false, NULL},
+    {"endpoint", MAINTENANCE, "", "Inspect individual endpoints", NULL, endpoint_flags, true, false, NULL},
     VERB("endpoint health", "", "Check that each endpoint can serve a linearizable read", NULL, NULL,
          verb_endpoint_health),
     VERB("endpoint status", "", "Show the version, database size, leader and Raft index of each endpoint", NULL, NULL,
@@ -495,7 +494,7 @@ static const struct cli_command commands[] = {
     TOP("history", MAINTENANCE, "<key>", "Show how a key changed, when, and who changed it", history_about,
         history_flags,
         verb_history),
-    {"quota", MAINTENANCE, "", "Manage prefix quotas", quota_about, NULL, false, false, false, NULL},
+    {"quota", MAINTENANCE, "", "Manage prefix quotas", quota_about, NULL, false, false, NULL},
     VERB("quota set", "<prefix>", "Limit the number or total size of the keys under a prefix", NULL, quota_set_flags,
          verb_quota_set),
     VERB("quota list", "", "List all quotas and their usage", NULL, NULL, verb_quota_list),

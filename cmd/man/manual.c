@@ -65,10 +65,6 @@ static void print_command(struct buffer *out, const struct cli_program *program,
         buffer_printf(out, ".PP\n");
         roff_text(out, c->about);
     }
-    if (c->later) {
-        buffer_printf(out, ".PP\n");
-        roff_text(out, "Not supported by kedge yet.");
-    }
     print_flags(out, &list);
 }
 
@@ -81,7 +77,7 @@ static void print_commands(const struct cli_program *program, struct buffer *out
             group = c->group;
             roff_section(out, group);
         }
-        if (!c->hidden && (c->run != NULL || c->later)) {
+        if (!c->hidden && c->run != NULL) {
             print_command(out, program, c);
         }
     }

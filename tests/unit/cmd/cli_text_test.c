@@ -332,7 +332,7 @@ static void test_manual_pages_have_every_command_and_flag(void **state)
             const struct cli_command *command = &program->commands[i];
             char heading[300];
             snprintf(heading, sizeof heading, "\n.SS %s", escaped(command->path));
-            if (!command->hidden && (command->run != NULL || command->later)) {
+            if (!command->hidden && command->run != NULL) {
                 expect_contains(&page, heading);
             }
             for (const struct cli_flag *f = command->flags; f != NULL && f->name != NULL; f++) {

@@ -66,14 +66,13 @@ static const struct cli_flag do_flags[] = {
     {0},
 };
 static const struct cli_command commands[] = {
-    {"do", "Group", "<what>", "Does it", NULL, do_flags, false, false, false, run_do},
-    {"dash", "Group", "", "Runs", NULL, do_flags, false, false, false, run_do},
-    {"sub", "Group", "", "A group", NULL, NULL, false, false, false, NULL},
-    {"sub do", NULL, "", "Does it too", NULL, do_flags, false, false, false, run_do},
-    {"need", "Group", "", "Needs things", NULL, do_flags, false, false, false, run_need},
-    {"later", "Group", "", "Will do it", "It comes with the rest.", do_flags, false, false, true, NULL},
+    {"do", "Group", "<what>", "Does it", NULL, do_flags, false, false, run_do},
+    {"dash", "Group", "", "Runs", NULL, do_flags, false, false, run_do},
+    {"sub", "Group", "", "A group", NULL, NULL, false, false, NULL},
+    {"sub do", NULL, "", "Does it too", NULL, do_flags, false, false, run_do},
+    {"need", "Group", "", "Needs things", NULL, do_flags, false, false, run_need},
 };
-static const struct cli_program program = {"prog", "etcdprog", "A program.", "PROG", globals, commands, 6, NULL, false};
+static const struct cli_program program = {"prog", "etcdprog", "A program.", "PROG", globals, commands, 5, NULL, false};
 static const struct cli_program *current = &program;
 
 static char output[65536];
@@ -201,10 +200,6 @@ static void test_flags_and_arguments_that_are_needed_are_named(void **state)
 static void test_what_is_not_there_yet_is_refused_by_name(void **state)
 {
     (void)state;
-    assert_int_equal(RUN("later", "--any", "thing"), CLI_BAD_FEATURE);
-    expect_output("Error: prog later: not supported by kedge yet. It comes with the rest.\n");
-    assert_int_equal(RUN("later", "--flag", "--help"), 0); /* but what it will be can be asked for */
-    expect_output("Will do it\n\nIt comes with the rest.\n\nNot supported by kedge yet.\n\nUsage:\n");
     assert_int_equal(RUN("do", "--future=x"), CLI_ERROR);
     expect_output("Error: --future: not supported by kedge yet");
     assert_int_equal(RUN("do", "--future="), 0);
