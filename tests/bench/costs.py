@@ -64,7 +64,7 @@ def median_between(values):
 
 def program_of(row, side):
     """None: the usual one."""
-    return [COSTS[row]["program"]] if side == "without" and "program" in COSTS[row] else None
+    return COSTS[row]["program"] if side == "without" and "program" in COSTS[row] else None
 
 
 def flags_of(row, side, folder):

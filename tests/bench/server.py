@@ -45,14 +45,13 @@ class Server(Member):
     """A member on loopback. It serves when constructed, unless it is not `alone`: then its cluster starts it."""
 
     def __init__(self, kind, folder, name="m", ports=None, alone=True, flags=(), authority=None, program=None):
-        """program: another one than PROGRAMS has, after the command that starts it.
+        """program: the path of another server than the one in PROGRAMS.
         authority: it speaks TLS, with certificates of it on both sides."""
-        *under, program = program or [PROGRAMS[kind]]
         super().__init__("--log-level=" + ("info" if kind == "kedge" else "warn"), *flags,
                          *(certificates.server_flags(authority) if authority else ()),
-                         program=program, name=name, scheme="https" if authority else "http", data=folder, ports=ports)
+                         program=program or PROGRAMS[kind], name=name, scheme="https" if authority else "http", data=folder, ports=ports)
         self.kind, self.authority = kind, authority
-        self.under = ["setpriv", "--pdeathsig=KILL", *under]  # as end_with_parent
+        self.under = ["setpriv", "--pdeathsig=KILL"]  # as end_with_parent
         if alone:
             self.start(math.inf)
 
@@ -100,7 +99,7 @@ class MeasuredCluster(Cluster):
         os.makedirs(folder, exist_ok=True)
         super().__init__(identity=certificates.client_flags(authority) if authority else (), members=[
             Server(kind, os.path.join(folder, name), name, pair, False, [f.replace("{name}", name) for f in flags], authority,
-                   program and [program]) for name, pair in zip(("m0", "m1", "m2"), ports)])
+                   program) for name, pair in zip(("m0", "m1", "m2"), ports)])
         self.start(wait=math.inf)
 
     def post(self, path, body):
