@@ -211,8 +211,8 @@ static void yield_if_younger(struct core *core, const Kedgepb__History *own, con
         repair_lost_log_report(
             core, may_have_writes(core) ? CORE_DAMAGE_UNSEEN_WRITES : CORE_DAMAGE_DIVERGED,
             arena_printf(&arena,
-                         "this member has bootstrapped a second cluster: member %s at %s has an older history of "
-                         "the same cluster, with revision %" PRId64 " and %" PRIu64 " key%s",
+                         "this member has bootstrapped a second cluster: member %s at %s has an older cluster history "
+                         "with revision %" PRId64 " and %" PRIu64 " key%s",
                          other->name, other->peer_urls, other->revision, other->keys, other->keys == 1 ? "" : "s"));
     }
     arena_free(&arena);

@@ -243,7 +243,7 @@ static const char *apply_entries(const struct reading *r, const char *path)
     replay_free(replay);
     backend_close(copy);
     const char *problem = failure(r->arena, error, reason);
-    return mixed ? without_wal(r, "the database and the WAL come from different histories of this member") : problem;
+    return mixed ? without_wal(r, "the database and the WAL come from different Raft logs of this member") : problem;
 }
 
 static void report(const struct reading *r)

@@ -77,7 +77,7 @@ static const char *explain(struct replaying *r, const struct backup_segment *seg
     if (r->other_history) {
         return arena_printf(
             arena,
-            "%s does not continue the history of %s: two clusters with the same id have written to this "
+            "%s does not continue the Raft log of %s: two clusters with the same id have written to this "
             "destination. Restore a backup by its file name, or an earlier point with --at or --revision",
             segment->name, rebuild->plan->backup->name);
     }

@@ -405,7 +405,7 @@ static void start_survey(struct backup_run *run);
 
 static void start_fork(struct backup_run *run)
 {
-    log_warn("the destination holds a diverged history of this cluster's lineage; starting a new lineage",
+    log_warn("the destination holds other writes under this cluster's lineage; starting a new lineage",
              log_hex("lineage", run->writer.manifest.lineage.id),
              log_str("cause", "the data directory was copied, or rolled back to an earlier state"));
     run->phase = PHASE_FORK;

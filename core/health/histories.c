@@ -201,8 +201,8 @@ static const char *describe_side(struct arena *arena, const struct history_side 
 
 const char *histories_describe(struct arena *arena, struct histories histories)
 {
-    const char *text =
-        arena_printf(arena, "The members have %zu different histories, and refuse each other.", histories.count);
+    const char *text = arena_printf(arena, "The members have %zu different cluster histories, and refuse each other.",
+                                    histories.count);
     for (size_t i = 0; i < histories.count; i++) {
         text = arena_printf(arena, "%s %s", text, describe_side(arena, &histories.sides[i], i + 1));
     }
@@ -370,7 +370,7 @@ static bool is_second_bootstrap(struct histories histories, size_t i)
 
 const char *histories_advice(struct arena *arena, struct histories histories)
 {
-    const char *text = "choose one history; the cluster loses every write that only another one has.";
+    const char *text = "choose one cluster history; the cluster loses every write that only another one has.";
     for (size_t i = 0; i < histories.count; i++) {
         if (is_second_bootstrap(histories, i)) {
             text = arena_printf(arena,

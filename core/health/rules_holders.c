@@ -230,7 +230,7 @@ static const char *describe(const struct cluster_view *view, struct hosts side)
             removed = view_printf(view, "%s %s is no longer a member.", removed, host->name);
         }
     }
-    return view_printf(view, "The cluster serves without the writes that %s accepted in another history.%s",
+    return view_printf(view, "The cluster serves without the writes that %s accepted in another cluster history.%s",
                        names(view, side), removed);
 }
 

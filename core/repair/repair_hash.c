@@ -260,7 +260,8 @@ static void decide(struct core *core)
         agree(core, &evidence);
     } else if (evidence.majority != NULL) {
         end_undecided(
-            core, "a majority has another hash, but it is not proven to be independent and of this member's history");
+            core,
+            "a majority has another hash, but it is not proven to be independent and of this member's cluster history");
     } else if (evidence.complete) {
         end_undecided(core, "no majority of the voters agrees on one hash");
     } else {

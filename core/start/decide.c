@@ -463,11 +463,12 @@ const char *start_reason_text(enum start_reason reason)
         [START_ONLY_INTACT_COPY] =
             "the member needs a new ID, but keeps its data, because every peer that responds has a corrupt database",
         [START_WRONG_WAL_DIR] = "the data directory has a WAL, so --wal-dir may be wrong",
-        [START_FOREIGN_CLUSTER] = "the other members have another history, and may lack writes that this member has",
+        [START_FOREIGN_CLUSTER] =
+            "the other members have another cluster history, and may lack writes that this member has",
         [START_QUORUM_RUNS] =
             "the other members are running and have a quorum, so they may have later writes than this member",
-        [START_UNPROVEN_CLUSTER] = "this member's files do not tell which history they belong to, so the other members "
-                                   "may not have its data",
+        [START_UNPROVEN_CLUSTER] = "this member's files do not tell which cluster history they belong to, so the "
+                                   "other members may not have its data",
         [START_VOTER_EXPECTED] = "the cluster expects a new voting member with these peer URLs, which must start with "
                                  "an empty data directory",
         [START_NOT_A_MEMBER] = "this member was removed from the cluster, or was never added to it",

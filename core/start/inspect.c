@@ -232,7 +232,7 @@ static const char *cause_of_marks(struct marks marks)
     if (!marks_say(marks, MEMBER_HAS_DIVERGED)) {
         return "the WAL lacks acknowledged entries";
     }
-    return marks_say(marks, MEMBER_LOST_ENTRIES) ? "this member's history differs from its peers'"
+    return marks_say(marks, MEMBER_LOST_ENTRIES) ? "this member's cluster history differs from its peers'"
                                                  : "a start with --force-new-cluster was interrupted";
 }
 

@@ -26,7 +26,7 @@ struct start_host {
      * ERR_NOT_CAPABLE: it is still etcd's. Any other error ends the procedure. With `create`, an empty one is made. */
     int (*open_backend)(struct start *start, bool create, struct kv **kv, char **reason);
     void (*close_backend)(struct start *start);
-    /* Converts etcd's database; needed only if open_store can find one. start->contents describes the WAL. */
+    /* Converts etcd's database; needed only if open_backend can find one. start->contents describes the WAL. */
     int (*convert)(struct start *start, char **reason);
     /* Calls wal_match_take_snapshot with start->contents. *kv is the open database, before and after. */
     int (*take_snapshot)(struct start *start, struct kv **kv, char **reason);

@@ -177,7 +177,7 @@ static const char *why_silent(const struct survey_reply *reply, const struct kv_
     if (reply->has_status && reply->status.member_id != member->id) {
         return "another member answers at its peer URL";
     }
-    return is_of(reply, history) ? NULL : "it belongs to another history";
+    return is_of(reply, history) ? NULL : "it belongs to another cluster history";
 }
 
 static struct survey_peer describe(const struct combining *c, const struct kv_member *member, uint64_t history)

@@ -279,11 +279,11 @@ static void log_conflict(const struct member *member, const Kedgepb__History *ot
 {
     const Kedgepb__History *both[] = {core_history_describe(member->core, arena), other};
     const struct histories histories = histories_of(arena, both, 2);
-    log_error("refused a member of a different history", log_hex("local-member-id", member->id),
+    log_error("refused a member of a different cluster history", log_hex("local-member-id", member->id),
               log_hex("local-history", both[0]->id), log_hex("remote-peer-id", other->member_id),
               log_hex("remote-history", other->id), log_str("error", histories_describe(arena, histories)),
               log_str("advice", "run `kedgectl status`, which asks all members and prints the commands to keep either "
-                                "history; until then, do not remove or restore any member's data"));
+                                "cluster history; until then, do not remove or restore any member's data"));
 }
 
 static void react(struct member *member, const Kedgepb__History *other, struct arena *arena)

@@ -24,9 +24,9 @@ static void log_history_file(const struct member *member, const struct core_even
     struct log_field self = log_hex("local-member-id", member->id), dir = log_str("wal-dir", member->wal_dir);
     struct log_field history = log_hex("history", core_history(member->core));
     if (event->error == 0) {
-        log_info("recorded this member's history", self, history, dir);
+        log_info("recorded this member's cluster history", self, history, dir);
     } else {
-        log_warn("failed to write the history file; will retry", self, history, dir,
+        log_warn("failed to write the cluster history file; will retry", self, history, dir,
                  log_str("error", error_text(event->error)));
     }
 }

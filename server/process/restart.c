@@ -232,10 +232,9 @@ void repair_restart_damaged(struct core_env *env, enum core_damage damage, const
         return;
     }
     if (damage == CORE_DAMAGE_DIVERGED || damage == CORE_DAMAGE_UNSEEN_WRITES) {
-        log_fatal(
-            "the member has writes that another history lacks; make sure that the data directory is writable, and "
-            "start the member again",
-            log_str("error", reason));
+        log_fatal("the member has writes that another cluster history lacks; make sure that the data directory is "
+                  "writable, and start the member again",
+                  log_str("error", reason));
     }
     log_fatal("the member's data is corrupt", log_str("error", reason));
 }

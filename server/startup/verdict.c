@@ -19,7 +19,7 @@ static const struct {
     [WAL_MATCH_OTHER_TERM] = {"the write-ahead log and the database disagree about the term of the last applied entry",
                               "use a database and a WAL from the same point in time"},
     [WAL_MATCH_OTHER_ENTRY] = {"the write-ahead log and the database disagree about an entry: they come from "
-                               "different histories of this member",
+                               "different Raft logs of this member",
                                "use a database and a WAL from the same point in time"},
 };
 
@@ -81,7 +81,7 @@ const char *verdict_problem(const struct start *start)
             return problem_of_restore(start);
         }
         if (marks_say(files->marks, MEMBER_HAS_DIVERGED)) {
-            return "this member has another history than the other members";
+            return "this member has another cluster history than the other members";
         }
         return files->etcd_backend && !files->has_wal ? "cannot convert the etcd database"
                                                       : problem_of_damage(files->damage);
@@ -237,7 +237,7 @@ static const char *replace(struct member *member, const struct start *start)
     return arena_printf(&member->arena,
                         "if the other members have a quorum%s, run `kedgectl member replace %s` against one of them "
                         "and start this member again with the same flags%s%s%s",
-                        is_other_history ? " and theirs is the history to keep" : "",
+                        is_other_history ? " and theirs is the cluster history to keep" : "",
                         shell_quote(&member->arena, config->name),
                         config->initial_member_count < 2 ? " and the same data directory" : "",
                         could_ask ? ", or start it with `--self-heal=replace`" : "",
@@ -280,7 +280,7 @@ static const char *rejoin(struct member *member, const struct start *start)
         id = own != NULL ? own->id : facts->joiner_id;
     }
     return arena_printf(&member->arena, "if the other members are running%s: %s",
-                        has_other_history(start) ? " and theirs is the history to keep" : "",
+                        has_other_history(start) ? " and theirs is the cluster history to keep" : "",
                         advice_rejoin(&member->arena, member->config, id));
 }
 
@@ -293,9 +293,10 @@ static const char *restore(struct member *member, const struct start *start, boo
         source = files->etcd_backend ? member->db_path : with_wal ? member->config->data_dir : member->backend_path;
     }
     const char *condition = has_other_history(start) && advice_uses_config_file(member->config)
-                                ? "to keep this member's history instead, "
-                            : has_other_history(start) ? "to keep this member's history instead, stop the others and "
-                                                       : "if the others are lost too, ";
+                                ? "to keep this member's cluster history instead, "
+                            : has_other_history(start)
+                                ? "to keep this member's cluster history instead, stop the others and "
+                                : "if the others are lost too, ";
     return arena_printf(&member->arena, "%s%s", is_only_step ? "" : condition,
                         advice_restore(&member->arena, member->config, source));
 }

@@ -53,7 +53,7 @@ static int walk_entry(void *arg, const struct raft_entry *entry)
 static int fail_other_history(struct backup_chain *chain, const struct backup_segment *segment)
 {
     snprintf(chain->store->reason, sizeof chain->store->reason,
-             "%s does not continue the history up to Raft index %" PRIu64 ": two clusters have written to this lineage",
+             "%s does not continue the Raft log up to index %" PRIu64 ": two clusters have written to this lineage",
              segment->name, chain->at.index);
     return ERR_CORRUPT_DATA;
 }

@@ -335,7 +335,7 @@ static const char *follow_ancestry(const struct choosing *c, struct backup_plan 
     if (answer == NULL || (!agreed && !CANARY(NEWEST_LINEAGE_WINS))) {
         *out = (struct backup_plan){.needs_lineage = true};
         return arena_printf(c->arena,
-                            "the destination holds backups of several clusters or histories, so the request is "
+                            "the destination holds backups of several clusters or lineages, so the request is "
                             "ambiguous. Choose one:%s",
                             backup_choices_text(c->arena, catalog));
     }

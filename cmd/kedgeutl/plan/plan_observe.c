@@ -94,8 +94,9 @@ static void check_one_cluster(const struct observer *o, const struct reply *best
         }
     }
     if (histories_reported(arena, members, count).count > 1) {
-        buffer_printf(&o->survey->refusals,
-                      "  A member has peers with another history. First follow the advice of kedgectl status.\n");
+        buffer_printf(
+            &o->survey->refusals,
+            "  A member has peers with another cluster history. First follow the advice of kedgectl status.\n");
     }
 }
 

@@ -98,7 +98,8 @@ static const char *describe_other(const struct site *site, const struct survey_r
         return arena_printf(arena, "no response: %s", reply != NULL ? printable(arena, reply->failure) : "no peer URL");
     }
     if (takeover_site_is_foreign(&site->found, reply)) {
-        return arena_printf(arena, "running with another history, at revision %" PRId64, reply->status.revision);
+        return arena_printf(arena, "running with another cluster history, at revision %" PRId64,
+                            reply->status.revision);
     }
     if (!reply->has_status || reply->status.last.index == 0) {
         return "running etcd or an older release, which does not report its Raft index here";
@@ -164,7 +165,7 @@ static const char *better_choice(const struct comparison *c)
             "the backups have more data than any member that responds. Stop the members, and run " RESTORE "`",
         [RECOVER_ON_PEER] = " has the most data. Run `kedgeutl recover` on its host",
         [RECOVER_PEER_WROTE_LATER] =
-            " has later writes, in another history. To keep those, run `kedgeutl recover` on its host",
+            " has later writes, in another cluster history. To keep those, run `kedgeutl recover` on its host",
         [RECOVER_PEER_UNKNOWN] = " may have more data. Compare the Raft indexes in `kedgectl endpoint status`",
         [RECOVER_BACKUPS_AMBIGUOUS] =
             "the backups may have more data. Compare their lineages with `kedgeutl backup list`, "

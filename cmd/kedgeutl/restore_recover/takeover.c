@@ -81,10 +81,10 @@ const char *takeover_obstacle(const struct site *site)
                             names, names);
     case OBSTACLE_OTHER_HISTORY:
         return arena_printf(site->arena,
-                            "a cluster is running on %s with another history than this member's data, so nothing was "
-                            "changed. It may have started empty, and this member may have the only copy. To compare "
-                            "the two, start this member and run `kedgectl status`. To give up that cluster's data, "
-                            "stop %s first",
+                            "a cluster is running on %s with another cluster history than this member's data, so "
+                            "nothing was changed. It may have started empty, and this member may have the only copy. "
+                            "To compare the two, start this member and run `kedgectl status`. To give up that "
+                            "cluster's data, stop %s first",
                             names, names);
     default:
         return arena_printf(site->arena,

@@ -63,5 +63,5 @@ def test_a_second_history_without_a_backup_is_not_replayed_onto_the_first(site):
     for path in site.files("Z-r6."):
         os.remove(path)
     for flags in ((), ("--revision=14",), ("--revision=20",), ("--at=2026-12-26T08:05:30Z",)):
-        check_fails(site.restored(*flags), "does not continue the history")
+        check_fails(site.restored(*flags), "does not continue the Raft log")
     check_equal("the first history", site.restored("--revision=13"), END_OF_FIRST_HISTORY)

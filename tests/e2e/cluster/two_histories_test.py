@@ -47,7 +47,7 @@ def advice(cluster, member):
     survivor.begin()
     wait_for("the finding", lambda: conflict(member.endpoint))
     for other in cluster.members:
-        wait_for(f"the error in the log of {other.name}", lambda m=other: "a different history" in m.output(1000))
+        wait_for(f"the error in the log of {other.name}", lambda m=other: "a different cluster history" in m.output(1000))
     finding = conflict(cluster.endpoints)
     check_equal("severity", finding["severity"], "critical")
     choices = re.findall(r"To keep history \d and lose the data on ([^:]*): (.*?)(?= To keep|$)", finding["next"])

@@ -190,7 +190,7 @@ def test_a_store_and_a_log_of_two_lives(member):
     one, other = life(member, backup, "b", "c"), life(member, backup, "d", "e", "f", "g")
     shutil.copy(f"{one}/member/snap/db", f"{other}/member/snap/db")
     member.data = other
-    restored(member, refusal(member, "they come from different histories of this member"))
+    restored(member, refusal(member, "they come from different Raft logs of this member"))
     check(get(member, "c") and not get(member, "d"), "two lives are mixed")
 
 

@@ -35,9 +35,9 @@ def test_a_second_cluster_joins_automatically_only_without_writes(writes):
         check_equal(writes, kedgectl(*writes.split(), endpoints=first.endpoint).status, 0)
     second.start()
     if writes:
-        advice = last_advice(first, "another history")
+        advice = last_advice(first, "another cluster history")
         first.begin()
-        check_equal("the advice after a restart", last_advice(first, "another history"), advice)
+        check_equal("the advice after a restart", last_advice(first, "another cluster history"), advice)
         steps = re.search(r"move (\S+) elsewhere, and start it again with `(.*?)`", advice)
         check(steps, advice)
         shutil.rmtree(steps[1])

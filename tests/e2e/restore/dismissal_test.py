@@ -177,7 +177,7 @@ def test_a_later_forced_start_is_not_dismissed(cluster, m1, m2):
     cluster.start(m1)
     cluster.put("later", at=m1)
     send(signal.SIGCONT, m2)
-    wait_logged(m1, "a different history")
+    wait_logged(m1, "a different cluster history")
     wait_logged(m2, "not joining a restored cluster")
     check_equal("the keys of m1", cluster.keys(m1), ["a", "b", "later", "recovered"])
     check_equal("the keys of m2", cluster.keys(m2), ["a", "b", "forced"])

@@ -121,7 +121,7 @@ def test_the_only_copy_is_not_given_up_for_an_empty_cluster(cluster):
         pending(host).touch()
     cluster.start(*others)
     check_equal("the keys of the second bootstrap", cluster.keys(others[0]), [])
-    errors = refused(m1, "another history", "recover").errors
+    errors = refused(m1, "another cluster history", "recover").errors
     check("member replace" not in errors, errors)
     cluster.kill()
     done(m1, "recover", "--force")

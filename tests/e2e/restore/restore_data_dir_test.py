@@ -92,7 +92,7 @@ def test_the_wal_of_another_history_is_refused(member: Member) -> None:
     data = f"{member.folder}/other"
     flags = [f"--name={member.name}", f"--initial-cluster={member.initial}", f"--initial-advertise-peer-urls={member.peer_url}"]
     wal = f"--source-wal-dir={member.data}/member/wal"
-    for token, cause in (("etcd-cluster", "different histories"), ("other", "another member")):
+    for token, cause in (("etcd-cluster", "different Raft logs"), ("other", "another member")):
         restored = kedgeutl("snapshot", "restore", member.data, f"--data-dir={data}", f"--initial-cluster-token={token}", *flags)
         check_equal(f"the status of {restored}", restored.status, 0)
         refused(cause, data, wal)

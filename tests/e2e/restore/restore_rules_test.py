@@ -153,7 +153,7 @@ def test_a_member_that_was_only_cut_off_serves_and_both_sides_keep_their_writes(
     serve_beside_the_old_cluster(cluster, m1, m2, m3)
     cluster.put("c", at=m2)
     send(signal.SIGCONT, m1)
-    finding = r"(?s)2 different histories.*Severity: critical"
+    finding = r"(?s)2 different cluster histories.*Severity: critical"
     status = wait_for("the finding", lambda: re.search(finding, cluster.ctl("status").out), pause=0.2).string
     check_equal("the key count of the restore", re.findall(r"runs on m1,.*?(\d+) keys", " ".join(status.split()))[:1], ["2"])
     wait_for("m1 to meet the leader", Path(m1.data, "member/restore-warned").exists)
@@ -313,7 +313,7 @@ def test_recover_compares_no_indexes_across_histories(cluster, m1, m2, m3):
     cluster.kill()
     listen(m3)
     out = done(m2, "recover", "--dry-run")
-    check("running with another history" in out and "This member has the most data" in out, out)
+    check("running with another cluster history" in out and "This member has the most data" in out, out)
 
 
 @slow

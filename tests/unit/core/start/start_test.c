@@ -288,7 +288,7 @@ static void test_no_snapshot_comes_from_another_history(void **state)
     assert_stopped(run(), START_WAITING, START_FOREIGN_CLUSTER);
     w.peers[0].history = OURS;
     assert_int_equal(run(), START_WAITING);
-    assert_why("m2: it belongs to another history");
+    assert_why("m2: it belongs to another cluster history");
     assert_int_equal(w.peers[0].downloads, 1);
     assert_int_equal(w.peers[1].downloads, 0);
 }
