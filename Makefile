@@ -81,7 +81,7 @@ FUZZ_C   := $(call files,tests/fuzz,*_fuzz.c)
 BENCH_C  := $(filter-out $(if $(RELEASE),%/unnoted.c),$(sort $(wildcard tests/bench/*.c)))
 SUPPORT_C := $(call files,tests/support,*.c)
 
-PLANTED_C := $(if $(CANARIES),$(shell grep -l 'base/canary.h' $(LIB_C)) $(call files,chaos/sim,*.c))
+PLANTED_C := $(if $(CANARIES),$(shell grep -lE 'base/(canary|law).h' $(LIB_C)) $(call files,chaos/sim,*.c))
 obj = $(patsubst %.c,$(B)/%.o,$(filter $(PLANTED_C),$(1))) $(patsubst %.c,$(SOUND)/%.o,$(filter-out $(PLANTED_C),$(1)))
 LIB_O := $(call obj,$(LIB_C)) $(GEN_C:$(GEN)/%.c=$(SOUND)/gen/%.o)
 LIBKEDGE := $(B)/libkedge.a
@@ -289,8 +289,9 @@ sim: export MEMBERS := $(MEMBERS)
 
 .PHONY: canaries
 canaries: all ## bugs planted in a simulator of its own: each must be found; says how many seeds it took
-	@$(MAKE) --no-print-directory CANARIES=1 build/obj$(VARIANT)-canaries/bin/kedge-sim
-	@tests/runners/run-canaries build/obj$(VARIANT)-canaries/bin/kedge-sim $(PROGRAMS)
+	@$(MAKE) --no-print-directory CANARIES=1 $(CANARY_SIM)
+	@tests/runners/run-canaries $(CANARY_SIM) $(PROGRAMS)
+canaries: CANARY_SIM := build/obj$(VARIANT:-release=)-canaries$(if $(RELEASE),-release)/bin/kedge-sim
 canaries: export CANARY := $(CANARY)
 
 .PHONY: bench

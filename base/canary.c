@@ -6,6 +6,7 @@
 #include <stddef.h>
 
 enum canary canary_planted;
+bool canary_trips_laws;
 
 const char *canary_name(enum canary canary)
 {

@@ -36,6 +36,8 @@
     X(NESTED_UNJUDGED, "operations of a nested txn skip the permission check")                                         \
     X(OLD_ID_KEPT, "a member that lost its disk or the end of its log comes back under its old id")                    \
     X(REBUILD_DROPS_TAIL, "a rebuild of the database drops the log entries after the snapshot")                        \
+    X(REBUILD_DELETES, "a peer's snapshot overwrites the old database")                                                \
+    X(REBUILD_UNVERIFIED, "a rebuilt database serves without a comparison")                                            \
     X(HOLE_IS_TORN, "a hole in the synced part of the log is cut off as a torn write")                                 \
     X(LINEAGE_IS_CLUSTER_ID, "a history is identified by its cluster id, which repeats after a restore")               \
     X(RESTORES_MIX, "members that were restored from different data form one cluster")                                 \
@@ -78,10 +80,14 @@ enum canary { CANARY_NONE, CANARIES(CANARY_NUMBER) CANARY_COUNT };
 extern enum canary canary_planted;
 const char *canary_name(enum canary canary); /* "answer-before-sync" */
 #define CANARY(name) (canary_planted == CANARY_##name)
+/* The simulator's checkers must find a bug on their own, so CHECK_LAW ignores it unless `--laws` is given. */
+extern bool canary_trips_laws;
+#define CANARY_HIDES_LAWS (canary_planted != CANARY_NONE && !canary_trips_laws)
 
 #else
 
 #define CANARY(name) false
+#define CANARY_HIDES_LAWS false
 
 #endif
 

@@ -3,8 +3,8 @@
  * readers meanwhile see the state before it. */
 #include "core/core_impl.h"
 
-#include "base/check.h"
 #include "base/failpoint.h"
+#include "base/law.h"
 #include "core/quorum.h"
 
 #define ARENA_AT_ONCE ((size_t)256 * 1024)
@@ -149,6 +149,7 @@ static void respond(struct core *core)
     if (request == NULL) {
         return;
     }
+    CHECK_LAW(1, apply->index == core->applied && apply->index <= core->commit, "a response follows commit and apply");
     if (apply->response != NULL) {
         Etcdserverpb__ResponseHeader *header = ((struct headed_response *)apply->response)->header;
         if (header != NULL) {

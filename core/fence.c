@@ -1,7 +1,7 @@
 /* Learns and stores the identity of this member's history, and keeps its conflicts with other histories. */
 #include "core/fence.h"
 
-#include "base/canary.h"
+#include "base/law.h"
 #include "base/pb/pb.h"
 #include "core/core_impl.h"
 #include "core/quorum.h"
@@ -302,6 +302,7 @@ static unsigned react(struct core *core, const Kedgepb__History *own, const Kedg
     const bool is_added = takeover_place(other, own) == KEDGEPB__STANDING__PLACE__ADDED;
     const bool may_leave = (verdict->outcome != TAKEOVER_NONE && verdict->outcome != TAKEOVER_DECLINE) ||
                            (is_added && other->standing->has_quorum && !own->has_leader);
+    CHECK_LAW(12, !may_leave || !own->has_leader || own->standing->pending, "no restore stops a member that serves");
     return may_leave && may_restart ? reaction | CORE_CONFLICT_RESTART : reaction;
 }
 

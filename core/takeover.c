@@ -1,7 +1,7 @@
 /* Decides whether a member joins a restored cluster, and whether its own restore still counts. */
 #include "core/takeover.h"
 
-#include "base/canary.h"
+#include "base/law.h"
 #include "base/text/escape.h"
 #include "core/quorum.h"
 #include "kv/cluster/lineage.h"
@@ -362,7 +362,16 @@ struct takeover_verdict takeover_decide(const struct takeover_facts *f)
 {
     const struct takeover_verdict offer = best_offer(f), stop = reason_to_stop(f);
     const bool joins = offer.outcome == TAKEOVER_JOIN && !(f->alone && f->cannot_join); /* it would serve meanwhile */
-    return joins || stop.outcome == TAKEOVER_NONE ? offer : stop;
+    const struct takeover_verdict verdict = joins || stop.outcome == TAKEOVER_NONE ? offer : stop;
+    const Kedgepb__Standing *own = standing(&f->own);
+    if (verdict.outcome == TAKEOVER_JOIN && !own->empty && (!own->pending || f->overtaken)) {
+        CHECK_LAW(9, takeover_write_ms(&f->own) < takeover_command_ms(verdict.restore),
+                  "a member gives up writes only on a command that came after them");
+    }
+    if (verdict.outcome == TAKEOVER_OVERTAKEN || verdict.outcome == TAKEOVER_HELD) {
+        CHECK_LAW(12, own->pending, "no old member stops a restore that has acknowledged a write");
+    }
+    return verdict;
 }
 
 /* --- explaining --------------------------------------------------------------------------------------------------- */

@@ -80,6 +80,7 @@ struct takeover_facts {
     size_t peer_count;
 };
 
+/* Of several restores that expect a member, the one with the first of these outcomes counts. */
 enum takeover_outcome {
     TAKEOVER_NONE,
     TAKEOVER_JOIN,

@@ -1,8 +1,7 @@
 /* The outgoing message queue. A message that depends on persisted state waits for that save; the rest leave with the
  * next update. Entries that are not in the log (forwarded proposals, read contexts) are copied into blocks until
  * then. */
-#include "base/canary.h"
-#include "base/check.h"
+#include "base/law.h"
 #include "base/sanitizer.h"
 #include "raft/raft_impl.h"
 #include <stdlib.h>
@@ -144,6 +143,7 @@ static void release_ack(struct raft *r)
     if (!r->ack.owed || !raft_state_durable(r) || (index < r->ack.index && index <= r->ack.sent)) {
         return;
     }
+    CHECK_LAW(1, index <= r->log.durable, "a follower acknowledges only entries that are on its disk");
     raft_message_now(r, RAFT_MSG_APPEND_RESPONSE, r->ack.to)->index = index;
     r->ack.sent = index;
     r->ack.owed = index < r->ack.index;

@@ -55,6 +55,7 @@ static int usage(void)
             "  --lasting      test liveness while each fault lasts, with --seeds seeds\n"
             "  --canary NAME  plant a fault that must be found\n"
             "  --canaries     name them\n"
+            "  --laws         let the planted fault trip the assertions of the laws\n"
             "  --verbose      tell what happens\n");
     return 2;
 }
@@ -116,6 +117,10 @@ static bool read_flag(struct options *o, const char *name)
         o->once = true;
     } else if (strcmp(name, "--canaries") == 0) {
         name_canaries();
+#ifdef KEDGE_CANARIES
+    } else if (strcmp(name, "--laws") == 0) {
+        canary_trips_laws = true;
+#endif
     } else {
         return false;
     }

@@ -5,7 +5,7 @@
  * second read, this member has applied every entry that a peer's hash includes. repair_evidence.c weighs the responses. */
 #include "core/core_impl.h"
 
-#include "base/check.h"
+#include "base/law.h"
 #include "core/quorum.h"
 #include "kv/cluster/inherited_alarms.h"
 #include <inttypes.h>
@@ -86,9 +86,10 @@ static bool was_downloaded(const struct core *core)
 static void report_difference(struct core *core, const struct repair_evidence *evidence)
 {
     struct repair_hash *state = &core->repair.hash;
-    CHECK(repair_enabled(core) && evidence->refuted &&
-              quorum_is_met(evidence->majority_count, kv_voter_count(core->kv)),
-          "law 9: intact data is replaced only against a quorum");
+    CHECK_LAW(9,
+              repair_enabled(core) && evidence->refuted &&
+                  quorum_is_met(evidence->majority_count, kv_voter_count(core->kv)),
+              "intact data is replaced only against a quorum");
     const struct kv_hash_result own = state->own.hash, majority = evidence->majority->result;
     const enum repair_relation relation = repair_relation(core, evidence->majority);
     end_attempt(core);
@@ -149,7 +150,7 @@ static const char *reason_to_keep(const struct core *core, uint64_t id)
 
 static void confirm_rebuild(struct core *core)
 {
-    CHECK(core->repair.hash.unconfirmed && !core->repair.hash.held);
+    CHECK_LAW(10, core->repair.hash.unconfirmed && !core->repair.hash.held, "a rebuild that differs is not confirmed");
     end_attempt(core);
     core->repair.hash.unconfirmed = false;
     repair_notify(core, CORE_REPAIR_HASH_AGREES);

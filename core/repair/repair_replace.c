@@ -1,7 +1,7 @@
 /* Replaces a member that lost its log: removes its ID, then adds a learner with the same peer URLs. Both are ordinary
  * membership changes through Raft, so the leader may be an etcd member. Each step follows from the state after a
  * linearizable read: the membership, and the record that the removal leaves (kv/cluster/replacements.h). */
-#include "base/check.h"
+#include "base/law.h"
 #include "core/core_impl.h"
 
 #include "core/quorum.h"
@@ -205,7 +205,7 @@ static void step(struct core *core)
             finish(core, obstacle);
             return;
         }
-        CHECK(!core_heard_recently(core, old->id), "a member that may be running is never replaced");
+        CHECK_LAW(11, !core_heard_recently(core, old->id), "a member that may be running is never replaced");
         replace->request = (struct core_request){.done = removed, .owner = core};
         finish_on_error(core,
                         members_remove(core, &replace->request, replace->old_id, bytes_str(KV_REPLACEMENT_CONTEXT)));

@@ -1,8 +1,7 @@
 #include "core/repair/restart.h"
 #include "core/core_impl.h"
 
-#include "base/canary.h"
-#include "base/check.h"
+#include "base/law.h"
 #include "base/text/human.h"
 #include "core/quorum.h"
 
@@ -209,6 +208,11 @@ static void decide(struct core *core)
     end_round(core);
     if (restart->decision == RESTART_NOW && restart->claiming) {
         CHECK(repair_enabled(core) && !restart->requested);
+        const struct restart_facts *facts = &restart->facts;
+        CHECK_LAW(11, !facts->is_voter || facts->voters == 1 || quorum_is_met(facts->available, facts->voters),
+                  "a member restarts only if the quorum can spare it");
+        CHECK_LAW(11, facts->sources > 0 || facts->wal_complete || facts->host.has_spare,
+                  "a member restarts only if the repair can finish");
         restart->requested = true;
         core->env->damaged(core->env, CORE_DAMAGE_DATABASE, restart->reason);
         return;

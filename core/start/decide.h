@@ -68,6 +68,8 @@ struct start_files {
     struct takeover_state takeover;
     bool apart;      /* restored or forced data, which the other members in the flags may not share */
     bool may_repair; /* the rate limit allows another repair */
+
+    bool backend_set_aside, wal_set_aside; /* by the current action */
 };
 
 /* The outcome of asking the peers for a snapshot or a replacement. */

@@ -1,7 +1,6 @@
 /* Creates the WAL of a member that founds a cluster or joins one. */
-#include "base/canary.h"
-#include "base/check.h"
 #include "base/failpoint.h"
+#include "base/law.h"
 #include "core/member/history_file.h"
 #include "core/start/start_impl.h"
 #include "kv/cluster/learners.h"
@@ -13,6 +12,8 @@ static int create_wal(struct start *start, struct wal_metadata ids, const struct
     const struct raft_hard_state state = {.term = 1, .commit = count};
     struct wal *wal;
     CHECK(start->kv == NULL && start->wal == NULL && !start->salvaged);
+    CHECK_LAW(8, start->facts.files.damage == START_EMPTY || start->facts.files.wal_set_aside,
+              "a new WAL replaces none");
     /* A new member has nothing to force, and must not force anything at its next start either. */
     int error = start->settings.force_new_cluster ? start_note(start, ON_FORCE_USED) : 0;
     error = error != 0 ? error : start_enter_takeover(start);
@@ -98,13 +99,15 @@ int start_found(struct start *start)
 static int set_old_data_aside(struct start *start)
 {
     const struct repair_record *record;
-    const bool for_restore = start_joins_restore(&start->facts);
+    const struct start_facts *facts = &start->facts;
+    const bool for_restore = start_joins_restore(facts);
     if (for_restore) {
+        CHECK_LAW(9, facts->survey.quorum || facts->place_is_free, "a member joins a restore only under an unused ID");
         free(start->cause);
         start->cause = mem_strdup(REPAIR_CAUSE_RESTORED);
-    } else if (!CANARY(OLD_ID_KEPT)) {
-        CHECK(start->facts.survey.awaited && start->facts.survey.quorum,
-              "data is set aside only for a learner that a quorum confirms");
+    } else {
+        CHECK_LAW(9, facts->survey.awaited && facts->survey.quorum,
+                  "data is set aside only for a learner that a quorum confirms");
     }
     int error = start_begin_repair(start, &record);
     error = error != 0 ? error : start_note(start, ON_LOSS | (for_restore ? ON_LEAVING : 0));
@@ -151,7 +154,7 @@ int start_join(struct start *start)
 int start_discard_bootstrap(struct start *start)
 {
     const struct repair_record *record;
-    CHECK(start->facts.files.unused && !start->facts.files.has_keys, "only an unused member is discarded");
+    CHECK_LAW(9, start->facts.files.unused && !start->facts.files.has_keys, "only an unused member is discarded");
     free(start->cause);
     start->cause = mem_strdup("the member was first started with --initial-cluster-state=new, but should have joined");
     int error = start_begin_repair(start, &record);

@@ -1,6 +1,6 @@
 /* Closes a starting member's files, and sets aside those that an action replaces. */
-#include "base/check.h"
 #include "base/error.h"
+#include "base/law.h"
 #include "core/member/history_file.h"
 #include "core/start/start_impl.h"
 
@@ -66,11 +66,13 @@ static int set_files_aside(struct start *start, const struct repair_record *reco
 
 int start_set_wal_aside(struct start *start, const struct repair_record *record)
 {
-    CHECK(start->kv == NULL, "the database is set aside before its WAL");
+    CHECK_LAW(8, start->facts.files.backend_set_aside, "the database is set aside before its WAL");
     start_close_wal(start);
     int error = set_files_aside(start, record, false, ".snap");
     error = error != 0 ? error : set_files_aside(start, record, true, ".wal");
-    return error != 0 ? error : set_files_aside(start, record, true, HISTORY_FILE_PREFIX);
+    error = error != 0 ? error : set_files_aside(start, record, true, HISTORY_FILE_PREFIX);
+    start->facts.files.wal_set_aside = error == 0;
+    return error;
 }
 
 /* Also clears the marks that declare this database corrupt or wrong. */
@@ -81,5 +83,6 @@ int start_set_backend_aside(struct start *start, const struct repair_record *rec
     int error = repair_log_make_dir(&start->settings.log, record, false, &dir);
     error = error != 0 ? error : start->host->set_backend_aside(start, dir, keep_spare, &start->why);
     free(dir);
+    start->facts.files.backend_set_aside = error == 0;
     return error != 0 ? error : start_note(start, ON_DATABASE_SET_ASIDE);
 }

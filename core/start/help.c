@@ -1,7 +1,6 @@
 /* Surveys the peers, and asks them in turn for a snapshot or a replacement. */
-#include "base/canary.h"
-#include "base/check.h"
 #include "base/error.h"
+#include "base/law.h"
 #include "core/start/start_impl.h"
 
 #include <inttypes.h>
@@ -253,9 +252,8 @@ int start_ask_replacement(struct start *start)
     const struct survey *survey = &start->facts.survey;
     const struct repair_record *record;
     CHECK(start->settings.self_heal == SELF_HEAL_REPLACE && files->damage >= START_WAL_END && survey->quorum);
-    if (!CANARY(REPAIR_ACROSS_HISTORIES)) {
-        CHECK(!survey->foreign, "law 9: the peers have another history");
-    }
+    CHECK_LAW(9, !survey->foreign && !marks_say(files->marks, MEMBER_HAS_DIVERGED),
+              "only a member of the same history asks to be replaced");
     uint64_t old_id = survey->self != NULL ? survey->self->id : 0;
     /* An earlier request may have removed the old ID without adding the learner. */
     if (old_id == 0 && (!start_is_unfinished(start, REPAIR_REPLACE, &old_id) || old_id == 0)) {

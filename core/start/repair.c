@@ -1,8 +1,7 @@
 /* The repairs after which a member keeps its ID. Each orders its steps so that the inspection understands the state
  * after any of them. */
-#include "base/canary.h"
-#include "base/check.h"
 #include "base/failpoint.h"
+#include "base/law.h"
 #include "core/member/checkpoint.h"
 #include "core/start/start_impl.h"
 #include "raft/wal/snap_file.h"
@@ -101,22 +100,25 @@ static bool contradicts(const struct wal_salvage *salvage, struct raft_position 
 int start_install(struct start *start, struct kv *downloaded, struct raft_position at)
 {
     const struct repair_record *record;
-    if (!CANARY(REPAIR_ACROSS_HISTORIES)) {
-        CHECK(!start->facts.survey.foreign, "law 9: the peer has another history");
-    }
+    const struct start_files *files = &start->facts.files;
+    CHECK_LAW(9, !start->facts.survey.foreign, "a database is replaced only within one history");
     int error = record_repair(start, &record);
     /* This lists the peers for the next attempt. The old database may be the only other file that does. */
     error = error != 0 ? error : write_snap_file(start, downloaded, at);
     error = error != 0 ? error : start_note(start, ON_PEER_CHOSEN);
-    error = error != 0 ? error : start_set_backend_aside(start, record, false);
+    error = error != 0 || CANARY(REBUILD_DELETES) ? error : start_set_backend_aside(start, record, false);
     FAILPOINT(healAfterStoreSetAside);
-    error = error != 0 ? error : start_note(start, ON_DOWNLOAD);
+    error = error != 0 || CANARY(REBUILD_UNVERIFIED) ? error : start_note(start, ON_DOWNLOAD);
     error = error != 0 ? error : start_salvage(start);
     if (error == 0) {
         error = rebase(start, record, downloaded, at, contradicts(&start->salvage, at) || CANARY(REBUILD_DROPS_TAIL));
     }
     FAILPOINT(healAfterRebase);
-    error = error != 0 ? error : start->host->place(start, at, &start->why);
+    if (error == 0) {
+        CHECK_LAW(8, files->backend_set_aside, "a peer's snapshot overwrites no database");
+        CHECK_LAW(10, marks_say(files->marks, MEMBER_IS_UNVERIFIED), "a rebuilt database is compared before it serves");
+        error = start->host->place(start, at, &start->why);
+    }
     start->kv = error == 0 ? downloaded : NULL;
     return error;
 }

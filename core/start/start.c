@@ -1,6 +1,6 @@
 /* The loop of the start procedure. */
-#include "base/check.h"
 #include "base/error.h"
+#include "base/law.h"
 #include "core/start/start_impl.h"
 
 /* How long a member that can manage without a peer's snapshot waits for one. */
@@ -241,7 +241,8 @@ static enum start_result resume(struct start *start)
     CHECK(start->wal != NULL && start->facts.files.agreement == WAL_MATCH_OK);
     CHECK(start->facts.files.mixup == START_NO_MIXUP &&
           (start->facts.files.damage == START_INTACT || start->facts.files.damage == START_OUTCAST));
-    CHECK(!marks_say(start->facts.files.marks, MEMBER_WAS_DISMISSED), "a dismissed member must not run");
+    CHECK_LAW(12, !marks_say(start->facts.files.marks, MEMBER_WAS_DISMISSED | MEMBER_WAS_OVERTAKEN),
+              "a member that was dismissed or overtaken does not run");
     int error = open_for_writing(start);
     if (error == 0 && start->facts.reverifying && marks_say(start->facts.files.marks, MEMBER_FOUND_CORRUPTION)) {
         start_record_declined(start, REPAIR_DATABASE,

@@ -224,6 +224,11 @@ int backup_retain(struct backup_store *store, const struct backup_catalog *catal
         ages[i] = (struct backup_age){.time_s = backup->time_s, .good = backup_manifest_is_good(backup)};
     }
     backup_policy_choose(keep, ages, lineage->backup_count);
+    size_t newest_good = 0;
+    while (newest_good < lineage->backup_count && !ages[newest_good].good) {
+        newest_good++;
+    }
+    CHECK(newest_good == lineage->backup_count || ages[newest_good].keep, "retention keeps the newest good backup");
     remove_segments(&pass, lineage, needed, find_needed(catalog, lineage, ages, needed));
     remove_orphans(&pass, catalog, lineage, now_s - ORPHAN_S);
     remove_backups(&pass, lineage, ages);
