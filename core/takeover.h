@@ -1,11 +1,12 @@
 /* The rules by which a cluster from `kedgeutl restore` or `recover` takes the place of the old one
  * (docs/internals/backup-and-restore.md; chaos/model checks them).
  *
- *   1. A restore or a recovery stands once it has acknowledged a write. Until then it is pending.
- *   2. A recovery dismisses the old members.
- *   3. A dismissal is durable.
- *   4. A clock can only delay.
- *   5. A member gives up newer writes only on a command that came after them.
+ *   1. A restore or a recovery stands once it has acknowledged a write, or has a second voter. Until then it is pending.
+ *   2. A recovery that stands dismisses the old members. A restore dismisses nobody.
+ *   3. A dismissal is durable: the member never runs on its old data again. It joins by rule 5, or waits, or refuses.
+ *   4. A clock can only delay: a write that merely looks newer than the command never ends a restore.
+ *   5. A member gives up newer writes only on a command that came after them. It then sets its data aside, and joins
+ *      under the new ID that the command has reserved. If that place was removed, it keeps its data and refuses.
  *   6. A restore never stops a quorum. A quorum overtakes a pending restore or recovery, for good.
  *   7. With --require-majority, every member is restored as a voter, so Raft itself waits for a majority.
  *

@@ -4,9 +4,14 @@
  *
  *     what is corrupt or lost             repair
  *     the WAL, below the applied index    the WAL gets a checkpoint at the database's position
- *     the WAL, above the applied index    a peer's snapshot covers the gap
- *     the database                        a peer's snapshot replaces it, or else the whole WAL is applied again
- *     the end of the WAL, or everything   the member joins under a new ID */
+ *     the WAL, above the applied index    a peer's snapshot covers the gap; the member waits for one
+ *     the database                        a peer's snapshot replaces it. Without one, a complete WAL is applied again:
+ *                                         at once if it has no checkpoint, and otherwise after ten seconds
+ *     the end of the WAL, or everything   the member joins under a new ID, as a learner that an operator has added. It
+ *                                         asks for one only with --self-heal=replace, and otherwise refuses at once
+ *
+ * With --self-heal=off, it refuses instead of any repair. It also refuses if a peer reports it as removed, as a forced
+ * start does. A member that waits or refuses keeps its data in place, and responds to no peer. */
 #ifndef CORE_START_DECIDE_H
 #define CORE_START_DECIDE_H
 
