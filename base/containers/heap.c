@@ -2,6 +2,7 @@
 #include "base/containers/heap.h"
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/containers/array.h"
 
 #include <stdlib.h>
 
@@ -46,10 +47,7 @@ static void sift_down(struct heap *h, size_t index, struct heap_node *node)
 void heap_insert(struct heap *h, struct heap_node *node, uint64_t key)
 {
     CHECK(node->slot == 0, "the node is in a heap");
-    if (h->count == h->capacity) {
-        h->capacity = h->capacity == 0 ? 16 : h->capacity * 2;
-        h->nodes = mem_realloc(h->nodes, h->capacity * sizeof *h->nodes);
-    }
+    ARRAY_MAKE_ROOM(h->nodes, h->count, h->capacity, 16);
     node->key = key;
     sift_up(h, h->count++, node);
 }

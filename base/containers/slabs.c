@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/os/memory.h"
 #include "base/sanitizer.h"
+#include "base/containers/array.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -43,10 +44,7 @@ static uint8_t *region_map(bool huge)
 static void region_new(struct slabs *slabs)
 {
     uint8_t *at = region_map(slabs->filling && slabs->region_count > 0);
-    if (slabs->region_count == slabs->region_capacity) {
-        slabs->region_capacity = slabs->region_capacity * 2 + 4;
-        slabs->regions = mem_realloc(slabs->regions, slabs->region_capacity * sizeof slabs->regions[0]);
-    }
+    ARRAY_MAKE_ROOM(slabs->regions, slabs->region_count, slabs->region_capacity, 4);
     slabs->regions[slabs->region_count++] = at;
     slabs->region_used = 0;
 }

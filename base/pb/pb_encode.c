@@ -5,6 +5,7 @@
 #include "base/budget.h"
 #include "base/check.h"
 #include "base/pb/pb.h"
+#include "base/containers/array.h"
 #include <stdlib.h>
 
 enum { WIRE_VARINT = 0, WIRE_64 = 1, WIRE_BYTES = 2, WIRE_32 = 5 };
@@ -346,10 +347,7 @@ struct pb_packer {
 
 static void pack_enter(struct pb_packer *p, const ProtobufCMessage *message)
 {
-    if (p->depth == p->capacity) {
-        p->capacity = p->capacity == 0 ? 16 : p->capacity * 2;
-        p->frames = mem_realloc(p->frames, p->capacity * sizeof p->frames[0]);
-    }
+    ARRAY_MAKE_ROOM(p->frames, p->depth, p->capacity, 16);
     p->frames[p->depth++] =
         (struct pack_frame){.message = message, .field = message->descriptor->n_fields, .end = p->written};
     for (unsigned i = message->n_unknown_fields; i-- > 0;) {

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/pb/pb.h"
+#include "base/containers/array.h"
 #include <stdlib.h>
 
 /* --- records in memory -------------------------------------------------------------------------------------------- */
@@ -54,10 +55,7 @@ struct auth_row *auth_find_asker(struct auth *auth, struct bytes name)
 static struct auth_row *insert(struct auth_rows *rows, struct bytes name)
 {
     size_t at = place(rows, name);
-    if (rows->count == rows->capacity) {
-        rows->capacity = rows->capacity == 0 ? 16 : rows->capacity * 2;
-        rows->items = mem_realloc(rows->items, rows->capacity * sizeof rows->items[0]);
-    }
+    ARRAY_MAKE_ROOM(rows->items, rows->count, rows->capacity, 16);
     struct auth_row *row = &rows->items[at];
     memmove(row + 1, row, (rows->count - at) * sizeof *row);
     rows->count++;

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/containers/array.h"
 #include <stdlib.h>
 
 enum { HEAD = 3, OP_COST = 64 /* a record's share of the budget, besides its bytes */ };
@@ -41,10 +42,7 @@ static int collect(struct backend_follow *f, struct backend_read *read, size_t b
         if (error != 0) {
             return error;
         }
-        if (batch->count == capacity) {
-            capacity = capacity * 2 + 256;
-            batch->ops = mem_realloc(batch->ops, capacity * sizeof *batch->ops);
-        }
+        ARRAY_MAKE_ROOM(batch->ops, batch->count, capacity, 256);
         batch->ops[batch->count++] = op;
         batch->bytes += op.key.len + op.value.len + OP_COST;
         f->done += HEAD + op.key.len;

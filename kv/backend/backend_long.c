@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/containers/array.h"
 #include <openssl/sha.h>
 #include <stdlib.h>
 
@@ -166,10 +167,7 @@ static bool give_run(struct long_scan *s)
 
 static void add(struct long_scan *s, struct bytes key, struct bytes value)
 {
-    if (s->count == s->capacity) {
-        s->capacity = s->capacity == 0 ? 16 : s->capacity * 2;
-        s->rows = mem_realloc(s->rows, s->capacity * sizeof s->rows[0]);
-    }
+    ARRAY_MAKE_ROOM(s->rows, s->count, s->capacity, 16);
     s->rows[s->count++] = (struct long_row){s->bytes.len, key.len, s->bytes.len + key.len, value.len};
     buffer_append(&s->bytes, key.data, key.len);
     buffer_append(&s->bytes, value.data, value.len);

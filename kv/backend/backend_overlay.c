@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "kv/backend/backend_impl.h"
+#include "base/containers/array.h"
 #include <stdlib.h>
 
 struct change {
@@ -34,10 +35,7 @@ struct backend_overlay *backend_overlay_new(void)
 static void add(struct backend_overlay *overlay, const struct backend_op *op)
 {
     struct changes *changes = &overlay->tables[op->table];
-    if (changes->count == changes->capacity) {
-        changes->capacity = changes->capacity * 2 + 16;
-        changes->items = mem_realloc(changes->items, changes->capacity * sizeof *changes->items);
-    }
+    ARRAY_MAKE_ROOM(changes->items, changes->count, changes->capacity, 16);
     changes->items[changes->count] = (struct change){.key = arena_copy(&overlay->arena, op->key),
                                                      .value = arena_copy(&overlay->arena, op->value),
                                                      .order = changes->count,

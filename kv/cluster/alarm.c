@@ -1,6 +1,7 @@
 /* Applies alarm requests and stores the active alarms. */
 #include "kv/cluster/alarm.h"
 #include "kv/kv_impl.h"
+#include "base/containers/array.h"
 
 #include <stdlib.h>
 
@@ -29,10 +30,7 @@ bool alarm_add(struct alarms *alarms, struct alarm alarm)
     if (there) {
         return false;
     }
-    if (alarms->count == alarms->capacity) {
-        alarms->capacity = alarms->capacity == 0 ? 4 : alarms->capacity * 2;
-        alarms->items = mem_realloc(alarms->items, alarms->capacity * sizeof alarms->items[0]);
-    }
+    ARRAY_MAKE_ROOM(alarms->items, alarms->count, alarms->capacity, 4);
     memmove(&alarms->items[at + 1], &alarms->items[at], (alarms->count - at) * sizeof alarm);
     alarms->items[at] = alarm;
     alarms->count++;

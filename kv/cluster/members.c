@@ -4,6 +4,7 @@
 #include "kv/cluster/members_json.h"
 #include "kv/cluster/replacements.h"
 #include "kv/kv_impl.h"
+#include "base/containers/array.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -73,10 +74,7 @@ static struct kv_member *member_find(const struct members *members, uint64_t id)
 static struct kv_member *member_add(struct members *members, const struct kv_member *from)
 {
     size_t at = member_place(members, from->id);
-    if (members->count == members->capacity) {
-        members->capacity = members->capacity == 0 ? 8 : members->capacity * 2;
-        members->items = mem_realloc(members->items, members->capacity * sizeof members->items[0]);
-    }
+    ARRAY_MAKE_ROOM(members->items, members->count, members->capacity, 8);
     memmove(&members->items[at + 1], &members->items[at], (members->count - at) * sizeof members->items[0]);
     members->count++;
     struct kv_member *member = &members->items[at];
@@ -97,10 +95,7 @@ static void member_remove(struct members *members, struct kv_member *member)
 
 static void removed_add(struct members *members, uint64_t id)
 {
-    if (members->removed_count == members->removed_capacity) {
-        members->removed_capacity = members->removed_capacity == 0 ? 8 : members->removed_capacity * 2;
-        members->removed = mem_realloc(members->removed, members->removed_capacity * sizeof members->removed[0]);
-    }
+    ARRAY_MAKE_ROOM(members->removed, members->removed_count, members->removed_capacity, 8);
     size_t at = members->removed_count++;
     while (at > 0 && members->removed[at - 1] > id) {
         members->removed[at] = members->removed[at - 1];

@@ -2,6 +2,7 @@
 #include "base/crc32c.h"
 #include "kv/index/index_cache_format.h"
 #include "kv/index/index_cache_format_impl.h"
+#include "base/containers/array.h"
 
 #include <stdlib.h>
 
@@ -70,10 +71,7 @@ static struct index_change read_change(struct reading *r, const struct index_cha
 
 void index_cache_add_lease(struct index_cache *cache, struct index_key *key, int64_t lease)
 {
-    if (cache->lent_count == cache->lent_capacity) {
-        cache->lent_capacity = cache->lent_capacity * 2 + 64;
-        cache->lent = mem_realloc(cache->lent, cache->lent_capacity * sizeof cache->lent[0]);
-    }
+    ARRAY_MAKE_ROOM(cache->lent, cache->lent_count, cache->lent_capacity, 64);
     cache->lent[cache->lent_count++] = (struct index_cache_lease){key, key->newest, lease};
 }
 

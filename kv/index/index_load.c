@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/os/memory.h"
 #include "kv/index/index_impl.h"
+#include "base/containers/array.h"
 
 #include <stdlib.h>
 
@@ -114,10 +115,7 @@ struct index_key *index_load_add(struct index_loader *loader, struct bytes key_b
         index_key_change(index, key, change);
         return key;
     }
-    if (loader->count == loader->capacity) {
-        loader->capacity = loader->capacity == 0 ? 1024 : loader->capacity * 2;
-        loader->keys = mem_realloc(loader->keys, loader->capacity * sizeof loader->keys[0]);
-    }
+    ARRAY_MAKE_ROOM(loader->keys, loader->count, loader->capacity, 1024);
     CHECK(loader->count < UINT32_MAX - 1);
     struct index_key *key = index_key_new(index, key_bytes, change);
     loader->keys[loader->count++] = key;

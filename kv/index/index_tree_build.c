@@ -1,6 +1,7 @@
 /* Bulk-loads the index's B+tree from sorted keys. */
 #include "kv/index/index_tree_impl.h"
 
+#include "base/containers/array.h"
 #include <stdlib.h>
 
 #define BUILD_FILL (TREE_FANOUT * 9 / 10)
@@ -15,10 +16,7 @@ struct tree_built {
 static void leaf_end(struct tree_building *b)
 {
     struct tree_leaf *leaf = b->leaf, *before = leaf->prev;
-    if (b->count == b->capacity) {
-        b->capacity = b->capacity * 2 + 64;
-        b->built = mem_realloc(b->built, b->capacity * sizeof b->built[0]);
-    }
+    ARRAY_MAKE_ROOM(b->built, b->count, b->capacity, 64);
     tree_rehead(&leaf->node);
     struct tree_separator *separator =
         before == NULL

@@ -1,6 +1,7 @@
 /* Finds leases by id, and attaches, moves and detaches their keys. The other lease files build on this one. */
 #include "base/check.h"
 #include "kv/lease/lease_impl.h"
+#include "base/containers/array.h"
 #include <stdlib.h>
 
 struct lease *lease_find(const struct lease_table *t, int64_t id)
@@ -74,10 +75,7 @@ static void unbind(struct lease_table *t, struct lease_key *k)
 static void bind(struct lease *l, struct lease_key *k)
 {
     CHECK(l->revocation == NULL, "a key was bound to lease %lld while it is revoked", (long long)l->id);
-    if (l->key_count == l->key_capacity) {
-        l->key_capacity = l->key_capacity == 0 ? 4 : l->key_capacity * 2;
-        l->keys = mem_realloc(l->keys, l->key_capacity * sizeof *l->keys);
-    }
+    ARRAY_MAKE_ROOM(l->keys, l->key_count, l->key_capacity, 4);
     k->lease = l;
     k->slot = l->key_count;
     l->keys[l->key_count++] = k;

@@ -5,6 +5,7 @@
 #include "kv/kv_impl.h"
 #include "kv/mvcc/view.h"
 #include "kv/recovery/index_cache_load.h"
+#include "base/containers/array.h"
 
 #include <stdlib.h>
 
@@ -61,10 +62,7 @@ static struct batch *writable_batch(struct kv *kv)
 
 static void add(struct batch *batch, struct backend_op op)
 {
-    if (batch->count == batch->capacity) {
-        batch->capacity = batch->capacity == 0 ? 64 : batch->capacity * 2;
-        batch->ops = mem_realloc(batch->ops, batch->capacity * sizeof batch->ops[0]);
-    }
+    ARRAY_MAKE_ROOM(batch->ops, batch->count, batch->capacity, 64);
     batch->ops[batch->count++] = op;
     batch->bytes += op.key.len + op.value.len;
 }

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/failpoint.h"
 #include "kv/kv_impl.h"
+#include "base/containers/array.h"
 
 #include <stdlib.h>
 
@@ -29,10 +30,7 @@ void compact_free(struct kv *kv)
 static void push(struct kv *kv, const struct compaction *compaction)
 {
     struct compactions *c = &kv->compactions;
-    if (c->count == c->capacity) {
-        c->capacity = c->capacity == 0 ? 4 : c->capacity * 2;
-        c->queue = mem_realloc(c->queue, c->capacity * sizeof c->queue[0]);
-    }
+    ARRAY_MAKE_ROOM(c->queue, c->count, c->capacity, 4);
     c->queue[c->count++] = *compaction;
 }
 

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "kv/kv.h"
+#include "base/containers/array.h"
 
 #include <stdlib.h>
 
@@ -17,10 +18,7 @@ enum pass { PASS_SORT, PASS_SURVIVORS, PASS_OLD, PASS_ROWS, PASS_DONE };
 
 static struct stretch *stretch_begin(struct stretches *s, int64_t main, uint32_t sub)
 {
-    if (s->count == s->capacity) {
-        s->capacity = s->capacity == 0 ? 64 : s->capacity * 2;
-        s->all = mem_realloc(s->all, s->capacity * sizeof s->all[0]);
-    }
+    ARRAY_MAKE_ROOM(s->all, s->count, s->capacity, 64);
     s->all[s->count] = (struct stretch){.main = main, .sub = sub};
     return &s->all[s->count++];
 }

@@ -2,6 +2,7 @@
  * change while the response is sent, so a range remembers the leases with which it measured the response. */
 #include "kv/mvcc/range_impl.h"
 
+#include "base/containers/array.h"
 #include <stdlib.h>
 
 bool range_lease_is_current(const struct kv_range *range, const struct range_item *item)
@@ -21,10 +22,7 @@ bool range_lease_is_current(const struct kv_range *range, const struct range_ite
 void range_leases_add(struct range_leases *leases, int64_t lease)
 {
     if (lease != (leases->count == 0 ? 0 : leases->runs[leases->count - 1].lease)) {
-        if (leases->count == leases->capacity) {
-            leases->capacity = leases->capacity * 2 + 4;
-            leases->runs = mem_realloc(leases->runs, leases->capacity * sizeof leases->runs[0]);
-        }
+        ARRAY_MAKE_ROOM(leases->runs, leases->count, leases->capacity, 4);
         leases->runs[leases->count++] = (struct range_lease_run){leases->keys, lease};
     }
     leases->keys++;

@@ -2,6 +2,7 @@
 #include "kv/mvcc/range_sort.h"
 #include "base/check.h"
 #include "kv/kv_impl.h"
+#include "base/containers/array.h"
 
 #include <stdlib.h>
 
@@ -14,10 +15,7 @@ enum { WINDOW_AT = 4, WINDOW_BYTES = 15, LENGTH_AT = WINDOW_AT + WINDOW_BYTES };
 
 void range_items_add(struct range_items *list, const struct range_item *item)
 {
-    if (list->count == list->capacity) {
-        list->capacity = list->capacity == 0 ? 64 : list->capacity * 2;
-        list->items = mem_realloc(list->items, list->capacity * sizeof list->items[0]);
-    }
+    ARRAY_MAKE_ROOM(list->items, list->count, list->capacity, 64);
     list->items[list->count++] = *item;
 }
 
@@ -144,10 +142,7 @@ static void push_span(struct range_sort *sort, struct range_span span)
     if (sort->grouping ? count <= GROUP_ITEMS || span.unranked : count < 2 || span.start >= sort->limit) {
         return;
     }
-    if (sort->waiting_count == sort->waiting_capacity) {
-        sort->waiting_capacity = sort->waiting_capacity * 2 + 16;
-        sort->waiting = mem_realloc(sort->waiting, sort->waiting_capacity * sizeof sort->waiting[0]);
-    }
+    ARRAY_MAKE_ROOM(sort->waiting, sort->waiting_count, sort->waiting_capacity, 16);
     sort->waiting[sort->waiting_count++] = span;
 }
 

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/pb/pb.h"
 #include "kv/mvcc/range.h"
+#include "base/containers/array.h"
 
 #include <stdlib.h>
 
@@ -39,10 +40,7 @@ struct kv_response {
 
 static void enter_part(struct kv_response *r, const ProtobufCMessage *message, uint8_t tag)
 {
-    if (r->count == r->capacity) {
-        r->capacity = r->capacity == 0 ? 8 : 2 * r->capacity;
-        r->parts = mem_realloc(r->parts, r->capacity * sizeof r->parts[0]);
-    }
+    ARRAY_MAKE_ROOM(r->parts, r->count, r->capacity, 8);
     struct part *part = &r->parts[r->count];
     *part = (struct part){.message = message, .parent = r->at, .tag = tag};
     if (r->next_read != NULL && r->next_read->response == message) {

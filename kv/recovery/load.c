@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "kv/kv_impl.h"
 #include "kv/recovery/index_cache_load.h"
+#include "base/containers/array.h"
 
 #include <stdlib.h>
 
@@ -98,10 +99,7 @@ void kv_rows_free(struct kv_rows *rows)
 
 static void attachment_add(struct kv_rows *rows, struct index_key *key, int64_t main, int64_t lease)
 {
-    if (rows->attachment_count == rows->attachment_capacity) {
-        rows->attachment_capacity = rows->attachment_capacity == 0 ? 64 : rows->attachment_capacity * 2;
-        rows->attachments = mem_realloc(rows->attachments, rows->attachment_capacity * sizeof rows->attachments[0]);
-    }
+    ARRAY_MAKE_ROOM(rows->attachments, rows->attachment_count, rows->attachment_capacity, 64);
     rows->attachments[rows->attachment_count++] = (struct attachment){key, main, lease};
 }
 

@@ -3,6 +3,7 @@
 #include "base/canary.h"
 #include "base/check.h"
 #include "kv/watch/watch_impl.h"
+#include "base/containers/array.h"
 #include <stdlib.h>
 
 enum { TAG_WATCH_ID = 0x10, TAG_FRAGMENT = 0x38, TAG_EVENTS = 0x5a };
@@ -44,10 +45,7 @@ static void put_shared(struct watch_out *out, struct shared *owner, size_t offse
         put_copy(out, owner->data + offset, len);
         return;
     }
-    if (out->cut_count == out->cut_capacity) {
-        out->cut_capacity = out->cut_capacity == 0 ? 8 : out->cut_capacity * 2;
-        out->cuts = mem_realloc(out->cuts, out->cut_capacity * sizeof *out->cuts);
-    }
+    ARRAY_MAKE_ROOM(out->cuts, out->cut_count, out->cut_capacity, 8);
     out->cuts[out->cut_count++] = (struct watch_cut){
         .at = out->bytes.len, .content = bytes_of(owner->data + offset, len), .owner = shared_ref(owner)};
     out->total += len;

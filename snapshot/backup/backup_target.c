@@ -1,14 +1,12 @@
 /* The listing of a backup target: file names and sizes, sorted by name. */
 #include "snapshot/backup/backup_target.h"
 
+#include "base/containers/array.h"
 #include <stdlib.h>
 
 struct backup_item *backup_listing_add(struct backup_listing *listing, const char *name, uint64_t size)
 {
-    if (listing->count == listing->capacity) {
-        listing->capacity = listing->capacity == 0 ? 16 : listing->capacity * 2;
-        listing->items = mem_realloc(listing->items, listing->capacity * sizeof *listing->items);
-    }
+    ARRAY_MAKE_ROOM(listing->items, listing->count, listing->capacity, 16);
     listing->items[listing->count] = (struct backup_item){.name = mem_strdup(name), .size = size};
     return &listing->items[listing->count++];
 }

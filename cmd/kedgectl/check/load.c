@@ -3,6 +3,7 @@
 #include "base/net/loop.h"
 #include "base/os/clock.h"
 #include "base/random.h"
+#include "base/containers/array.h"
 #include <math.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -42,10 +43,7 @@ struct load {
 
 static void note_good(struct load *l, uint64_t took_ns)
 {
-    if (l->good == l->capacity) {
-        l->capacity = l->capacity == 0 ? 4096 : l->capacity * 2;
-        l->seconds = mem_realloc(l->seconds, l->capacity * sizeof *l->seconds);
-    }
+    ARRAY_MAKE_ROOM(l->seconds, l->good, l->capacity, 4096);
     l->seconds[l->good++] = (double)took_ns / 1e9;
 }
 

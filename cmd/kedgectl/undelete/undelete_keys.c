@@ -1,6 +1,7 @@
 /* The list of keys that undelete works on, and what the server knows about them, read in pages. */
 #include "base/os/clock.h"
 #include "cmd/kedgectl/undelete/undelete.h"
+#include "base/containers/array.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -16,10 +17,7 @@ enum {
 
 void undelete_add(struct undelete_keys *keys, struct undelete_key key)
 {
-    if (keys->count == keys->capacity) {
-        keys->capacity = 2 * keys->capacity + 16;
-        keys->items = mem_realloc(keys->items, keys->capacity * sizeof *keys->items);
-    }
+    ARRAY_MAKE_ROOM(keys->items, keys->count, keys->capacity, 16);
     keys->items[keys->count++] = key;
 }
 

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
+#include "base/containers/array.h"
 #include <stdlib.h>
 
 enum {
@@ -56,10 +57,7 @@ static size_t capacity_of(const struct lmdb *l)
 
 static void remember_row(struct slice *s, MDB_val k, MDB_val v)
 {
-    if (s->count == s->capacity) {
-        s->capacity = s->capacity * 2 + 256;
-        s->moved = mem_realloc(s->moved, s->capacity * sizeof *s->moved);
-    }
+    ARRAY_MAKE_ROOM(s->moved, s->count, s->capacity, 256);
     s->moved[s->count++] =
         (struct moved){.at = s->rows.len, .key_len = (uint16_t)k.mv_size, .value_len = (uint32_t)v.mv_size};
     buffer_append(&s->rows, k.mv_data, k.mv_size);
