@@ -1,5 +1,6 @@
 /* Parses and formats gRPC header values. */
 #include "grpc/text.h"
+#include "base/buffer_move.h"
 #include "base/error.h"
 #include "base/text/gotext.h"
 #include <inttypes.h>
@@ -126,9 +127,7 @@ struct bytes text_quote(struct bytes text, struct arena *arena)
 {
     struct buffer quoted = {0};
     gotext_quote(&quoted, text);
-    struct bytes copy = arena_copy(arena, buffer_bytes(&quoted));
-    buffer_free(&quoted);
-    return copy;
+    return buffer_move_bytes(&quoted, arena);
 }
 
 /* --- binary metadata ---------------------------------------------------------------------------------------------- */

@@ -494,7 +494,7 @@ static int start_request(struct kv *kv, struct kv_apply *apply)
 static int start_conf_change(struct kv *kv, struct kv_apply *apply)
 {
     const Raftpb__ConfChange *change = apply->work;
-    struct bytes context = op_bytes(change->context);
+    struct bytes context = pb_bytes(change->context);
     kv->members_since = apply->index;
     apply->effects |= KV_EFFECT_CONF_CHANGE;
     apply->error = members_apply_conf_change(kv, (int)change->type, change->node_id, context);

@@ -23,7 +23,7 @@ struct authorization {
 
 static int permit(struct authorization *check, enum auth_right right, ProtobufCBinaryData key, ProtobufCBinaryData end)
 {
-    return auth_permit(&check->kv->auth, &check->who, right, op_bytes(key), op_bytes(end));
+    return auth_permit(&check->kv->auth, &check->who, right, pb_bytes(key), pb_bytes(end));
 }
 
 static void begin_txn(struct authorization *check, const Etcdserverpb__TxnRequest *txn)

@@ -3,9 +3,9 @@
 #include "base/containers/slabs.h"
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "base/os/memory.h"
 #include "base/sanitizer.h"
-#include "base/containers/array.h"
 
 #include <stdlib.h>
 #include <string.h>

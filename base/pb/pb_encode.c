@@ -4,8 +4,8 @@
  * when its prefix is written. */
 #include "base/budget.h"
 #include "base/check.h"
-#include "base/pb/pb.h"
 #include "base/containers/array.h"
+#include "base/pb/pb.h"
 #include <stdlib.h>
 
 enum { WIRE_VARINT = 0, WIRE_64 = 1, WIRE_BYTES = 2, WIRE_32 = 5 };

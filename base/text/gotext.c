@@ -1,5 +1,6 @@
 /* Parses and formats numbers, booleans, durations and quoted strings as Go does. */
 #include "base/text/gotext.h"
+#include "base/buffer_move.h"
 #include "base/text/unicode_print.h"
 #include <stdlib.h>
 
@@ -287,6 +288,13 @@ void gotext_print_duration(struct buffer *out, int64_t ns)
     }
 }
 
+const char *gotext_duration_text(struct arena *arena, int64_t ns)
+{
+    struct buffer text = {0};
+    gotext_print_duration(&text, ns);
+    return buffer_move_text(&text, arena);
+}
+
 /* --- quoting ------------------------------------------------------------------------------------------------------ */
 
 size_t gotext_decode_rune(struct bytes text, uint32_t *rune)
@@ -375,9 +383,7 @@ const char *gotext_quoted(struct arena *arena, const char *text)
 {
     struct buffer quoted = {0};
     gotext_quote(&quoted, bytes_str(text));
-    char *copy = arena_printf(arena, "%.*s", (int)quoted.len, (const char *)quoted.data);
-    buffer_free(&quoted);
-    return copy;
+    return buffer_move_text(&quoted, arena);
 }
 
 const char *gotext_quoted_list(struct arena *arena, const char *const *texts, size_t count)

@@ -26,6 +26,7 @@ const char *gotext_quoted(struct arena *arena, const char *text);
 const char *gotext_quoted_list(struct arena *arena, const char *const *texts, size_t count);
 /* time.Duration.String: "1m0s", "1.5ms", "0s". */
 void gotext_print_duration(struct buffer *out, int64_t ns);
+const char *gotext_duration_text(struct arena *arena, int64_t ns);
 
 /* unicode.IsPrint, roughly that of strconv.Quote: letters, marks, numbers, punctuation, symbols and the ASCII space. */
 bool gotext_is_print(uint32_t rune);

@@ -1,5 +1,6 @@
 /* Builds Range, Put and DeleteRange requests from the arguments and flags of get, put and del. */
 #include "cmd/common/ops.h"
+#include "base/buffer_move.h"
 #include "base/text/gotext.h"
 #include "cmd/common/session.h"
 #include <unistd.h>
@@ -8,7 +9,7 @@ static const ProtobufCBinaryData everything = {.len = 1, .data = (uint8_t *)(uin
 
 ProtobufCBinaryData ops_prefix_end(struct arena *arena, ProtobufCBinaryData prefix)
 {
-    return session_binary(arena_prefix_end(arena, bytes_of(prefix.data, prefix.len)));
+    return pb_binary(arena_prefix_end(arena, bytes_of(prefix.data, prefix.len)));
 }
 
 int ops_consistency(const struct cli_call *call, bool *serializable)
@@ -157,8 +158,7 @@ static ProtobufCBinaryData read_all(struct arena *arena, FILE *input)
         got = fread(dest, 1, 65536, input);
         text.len += got;
     } while (got > 0 && !feof(input)); /* on a terminal, another read after EOF would block */
-    struct bytes copy = arena_copy(arena, buffer_bytes(&text));
-    buffer_free(&text);
+    struct bytes copy = buffer_move_bytes(&text, arena);
     return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)copy.data, .len = copy.len};
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/cli/cli.h"
 #include "base/net/tls/tls.h"
+#include "base/pb/pb_bytes.h"
 #include "cmd/common/login.h"
 #include "cmd/common/output/printer.h"
 #include "grpc/client/client.h"
@@ -123,19 +124,14 @@ const char *session_status(struct arena *arena, enum grpc_code code, const char 
 #define MAINTENANCE_STATUS "/etcdserverpb.Maintenance/Status"
 #define MAINTENANCE_HASH_KV "/etcdserverpb.Maintenance/HashKV"
 
-static inline ProtobufCBinaryData session_binary(struct bytes text)
-{
-    return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)text.data, .len = text.len};
-}
-
 static inline ProtobufCBinaryData session_bytes(const char *text)
 {
-    return session_binary(bytes_str(text));
+    return pb_binary(bytes_str(text));
 }
 
 static inline ProtobufCBinaryData session_arg(const struct cli_call *call, int place)
 {
-    return session_binary(cli_arg(call, place));
+    return pb_binary(cli_arg(call, place));
 }
 
 #endif

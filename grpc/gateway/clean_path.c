@@ -1,6 +1,8 @@
 /* Normalizes request paths and redirects to the result. */
 #include "grpc/gateway/clean_path.h"
 
+#include "base/buffer_move.h"
+
 /* Writes the path without empty and "." segments to `out`, which needs path.len + 1 bytes. ".." removes the segment
  * before it. A trailing '/' stays. Returns the length. */
 static size_t clean(struct bytes path, char *out)
@@ -49,9 +51,7 @@ static const char *html(const char *text, struct arena *arena)
             buffer_append(&out, p, 1);
         }
     }
-    const char *escaped = arena_printf(arena, "%.*s", (int)out.len, (const char *)out.data);
-    buffer_free(&out);
-    return escaped;
+    return buffer_move_text(&out, arena);
 }
 
 void clean_path_send(struct http1_request *request, const char *path)

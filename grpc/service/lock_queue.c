@@ -2,6 +2,7 @@
 #include "grpc/service/lock_queue.h"
 
 #include "base/check.h"
+#include "base/pb/pb_bytes.h"
 #include "grpc/service/observe/write_attribution.h"
 #include "grpc/service/observe/write_record.h"
 #include "kv/raft_internal.pb-c.h"
@@ -12,11 +13,6 @@
 #define SESSION_TTL_S 60 /* limits.tsv "election session TTL" */
 
 /* --- requests ----------------------------------------------------------------------------------------------------- */
-
-static ProtobufCBinaryData binary(struct bytes b)
-{
-    return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)b.data, .len = b.len};
-}
 
 void lock_queue_clear(struct lock_queue *queue)
 {
@@ -34,8 +30,8 @@ static Etcdserverpb__RequestOp *range_op(struct lock_queue *queue, struct bytes 
     Etcdserverpb__RangeRequest *range = arena_alloc(&queue->scratch, sizeof *range);
     etcdserverpb__request_op__init(op);
     etcdserverpb__range_request__init(range);
-    range->key = binary(key);
-    range->range_end = binary(end);
+    range->key = pb_binary(key);
+    range->range_end = pb_binary(end);
     op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
     op->request_range = range;
     return op;
@@ -70,8 +66,8 @@ Etcdserverpb__RequestOp *lock_queue_put(struct lock_queue *queue, struct bytes k
     Etcdserverpb__PutRequest *put = arena_alloc(&queue->scratch, sizeof *put);
     etcdserverpb__request_op__init(op);
     etcdserverpb__put_request__init(put);
-    put->key = binary(key);
-    put->value = binary(value);
+    put->key = pb_binary(key);
+    put->value = pb_binary(value);
     put->lease = queue->lease;
     op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     op->request_put = put;
@@ -84,7 +80,7 @@ Etcdserverpb__RequestOp *lock_queue_delete_op(struct lock_queue *queue, struct b
     Etcdserverpb__DeleteRangeRequest *del = arena_alloc(&queue->scratch, sizeof *del);
     etcdserverpb__request_op__init(op);
     etcdserverpb__delete_range_request__init(del);
-    del->key = binary(key);
+    del->key = pb_binary(key);
     op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     op->request_delete_range = del;
     return op;
@@ -96,7 +92,7 @@ Etcdserverpb__Compare *lock_queue_created_at(struct lock_queue *queue, struct by
     etcdserverpb__compare__init(compare);
     compare->result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
     compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
-    compare->key = binary(key);
+    compare->key = pb_binary(key);
     compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
     compare->create_revision = revision;
     return compare;

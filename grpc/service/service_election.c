@@ -1,14 +1,10 @@
 /* The v3electionpb.Election service: a lock queue (grpc/service/lock_queue.h) whose keys hold the candidates'
  * values. */
+#include "base/pb/pb_bytes.h"
 #include "grpc/service/lock_queue.h"
 #include "grpc/v3election.pb-c.h"
 
 #define OBSERVE_CLOSED "election: observe closed early"
-
-static struct bytes view(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data, data.len);
-}
 
 /* --- leader-only operations: a txn that requires the leader's key to be unchanged --------------------------------- */
 
@@ -54,9 +50,9 @@ static void entered(struct lock_queue *c, const ProtobufCMessage *response)
     const Mvccpb__KeyValue *own = lock_queue_found(response, 0);
     c->header = *lock_queue_header(response);
     c->revision = own == NULL ? c->header.revision : own->create_revision;
-    if (own != NULL && !bytes_equal(view(own->value), view(request->value))) {
+    if (own != NULL && !bytes_equal(pb_bytes(own->value), pb_bytes(request->value))) {
         c->placed = true;
-        lead(c, lock_queue_put(c, c->key, view(request->value)), value_updated);
+        lead(c, lock_queue_put(c, c->key, pb_bytes(request->value)), value_updated);
     } else {
         lock_queue_wait(c, elected);
     }
@@ -68,7 +64,7 @@ static void stand(struct lock_queue *c)
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
     lock_queue_name_key(c);
     Etcdserverpb__Compare *absent = lock_queue_created_at(c, c->key, 0);
-    Etcdserverpb__RequestOp *success = lock_queue_put(c, c->key, view(request->value)),
+    Etcdserverpb__RequestOp *success = lock_queue_put(c, c->key, pb_bytes(request->value)),
                             *failure = lock_queue_get(c, c->key);
     txn.compare = &absent;
     txn.success = &success;
@@ -95,7 +91,7 @@ static void resume(struct services *services, struct call *call, const V3electio
         return;
     }
     struct lock_queue *c = lock_queue_new(services, call, leader->name);
-    c->key = view(leader->key);
+    c->key = pb_bytes(leader->key);
     c->revision = leader->rev;
     c->owner = (void *)(uintptr_t)request;
     lock_queue_session(c, leader->lease, next);
@@ -115,7 +111,7 @@ static void proclaimed(struct lock_queue *c, const ProtobufCMessage *response)
 static void put_value(struct lock_queue *c)
 {
     const V3electionpb__ProclaimRequest *request = c->owner;
-    lead(c, lock_queue_put(c, c->key, view(request->value)), proclaimed);
+    lead(c, lock_queue_put(c, c->key, pb_bytes(request->value)), proclaimed);
 }
 
 static void proclaim(void *service, struct call *call, const ProtobufCMessage *message)
@@ -186,7 +182,7 @@ static void followed(struct local_watch *watch, const Etcdserverpb__WatchRespons
     }
     for (size_t i = 0; i < response->n_events; i++) {
         const Mvccpb__Event *event = response->events[i];
-        if (!lock_queue_may_see(c, view(event->kv->key), (struct bytes){0})) {
+        if (!lock_queue_may_see(c, pb_bytes(event->kv->key), (struct bytes){0})) {
             lock_queue_fail(c, ERR_PERMISSION_DENIED);
             return;
         }
@@ -209,7 +205,7 @@ static void appeared(struct local_watch *watch, const Etcdserverpb__WatchRespons
     }
     for (size_t i = 0; i < response->n_events; i++) {
         const Mvccpb__KeyValue *kv = response->events[i]->kv;
-        if (!lock_queue_may_see(c, view(kv->key), (struct bytes){0})) {
+        if (!lock_queue_may_see(c, pb_bytes(kv->key), (struct bytes){0})) {
             lock_queue_fail(c, ERR_PERMISSION_DENIED);
             return;
         }
@@ -226,7 +222,7 @@ static void appeared(struct local_watch *watch, const Etcdserverpb__WatchRespons
 
 static void follow(struct lock_queue *c, ProtobufCBinaryData key, int64_t from)
 {
-    const struct watch_request request = {.key = view(key), .start_revision = from};
+    const struct watch_request request = {.key = pb_bytes(key), .start_revision = from};
     lock_queue_watch(c, &request, followed);
 }
 

@@ -70,7 +70,7 @@ static struct bytes password_hash(const struct auth_row *row, struct arena *aren
     const Authpb__User *user =
         (const Authpb__User *)pb_unpack(&authpb__user__descriptor, shared_bytes(row->value), arena, NULL);
     CHECK(user != NULL);
-    return auth_bytes(user->password);
+    return pb_bytes(user->password);
 }
 
 /* A token from a revision that this member has not reached may belong to a user or password that it does not know yet. */

@@ -16,12 +16,12 @@ static void save_revision(struct auth *auth)
 
 static void put_user(struct auth *auth, const Authpb__User *user)
 {
-    auth_put(auth, BACKEND_AUTH_USERS, auth_bytes(user->name), &user->base);
+    auth_put(auth, BACKEND_AUTH_USERS, pb_bytes(user->name), &user->base);
 }
 
 static void put_role(struct auth *auth, const Authpb__Role *role)
 {
-    auth_put(auth, BACKEND_AUTH_ROLES, auth_bytes(role->name), &role->base);
+    auth_put(auth, BACKEND_AUTH_ROLES, pb_bytes(role->name), &role->base);
 }
 
 static ProtobufCBinaryData text(const char *s)
@@ -225,7 +225,7 @@ static int role_delete(struct auth *auth, const Etcdserverpb__AuthRoleDeleteRequ
 
 static bool valid_range(const Authpb__Permission *p)
 {
-    struct bytes key = auth_bytes(p->key), end = auth_bytes(p->range_end);
+    struct bytes key = pb_bytes(p->key), end = pb_bytes(p->range_end);
     bool to_infinity = end.len == 1 && end.data[0] == 0;
     return key.len > 0 && (end.len == 0 || to_infinity || bytes_compare(key, end) < 0);
 }
@@ -234,7 +234,7 @@ static bool valid_range(const Authpb__Permission *p)
 static Authpb__Permission *first_of(const Authpb__Role *role, struct bytes key)
 {
     for (size_t i = 0; i < role->n_keypermission; i++) {
-        if (bytes_compare(auth_bytes(role->keypermission[i]->key), key) >= 0) {
+        if (bytes_compare(pb_bytes(role->keypermission[i]->key), key) >= 0) {
             return role->keypermission[i];
         }
     }
@@ -265,9 +265,9 @@ static int role_grant(struct auth *auth, const Etcdserverpb__AuthRoleGrantPermis
     if (error != 0) {
         return error;
     }
-    Authpb__Permission *first = first_of(role, auth_bytes(r->perm->key));
-    if (first != NULL && bytes_equal(auth_bytes(first->key), auth_bytes(r->perm->key)) &&
-        bytes_equal(auth_bytes(first->range_end), auth_bytes(r->perm->range_end))) {
+    Authpb__Permission *first = first_of(role, pb_bytes(r->perm->key));
+    if (first != NULL && bytes_equal(pb_bytes(first->key), pb_bytes(r->perm->key)) &&
+        bytes_equal(pb_bytes(first->range_end), pb_bytes(r->perm->range_end))) {
         first->permtype = r->perm->permtype;
     } else {
         add_permission(role, r->perm, arena);
@@ -286,8 +286,8 @@ static int role_revoke(struct auth *auth, const Etcdserverpb__AuthRoleRevokePerm
     size_t kept = 0;
     for (size_t i = 0; i < role->n_keypermission; i++) {
         Authpb__Permission *p = role->keypermission[i];
-        if (!bytes_equal(auth_bytes(p->key), auth_bytes(r->key)) ||
-            !bytes_equal(auth_bytes(p->range_end), auth_bytes(r->range_end))) {
+        if (!bytes_equal(pb_bytes(p->key), pb_bytes(r->key)) ||
+            !bytes_equal(pb_bytes(p->range_end), pb_bytes(r->range_end))) {
             role->keypermission[kept++] = p;
         }
     }

@@ -3,6 +3,7 @@
 #define KV_AUTH_AUTH_IMPL_H
 
 #include "base/error.h"
+#include "base/pb/pb_bytes.h"
 #include "kv/auth/auth.h"
 
 /* NULL if there is none. */
@@ -37,11 +38,6 @@ static inline bool auth_ends_before(struct bytes end, struct bytes other)
 struct auth_tree;
 struct auth_tree *auth_tree_new(const struct auth_range *ranges, size_t count, struct arena *arena);
 bool auth_tree_allows(const struct auth_tree *tree, struct bytes key, struct bytes end);
-
-static inline struct bytes auth_bytes(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data, data.len);
-}
 
 static inline bool auth_has_role(const Authpb__User *user, const char *role)
 {

@@ -36,7 +36,7 @@ static bool to_infinity(struct bytes end)
 /* A single key becomes the range [key, key + "\0"). */
 static struct auth_range range_of(const Authpb__Permission *p, struct arena *arena)
 {
-    struct auth_range range = {auth_bytes(p->key), auth_bytes(p->range_end)};
+    struct auth_range range = {pb_bytes(p->key), pb_bytes(p->range_end)};
     if (to_infinity(range.end)) {
         range.end = (struct bytes){0};
     } else if (range.end.len == 0) {

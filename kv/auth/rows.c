@@ -2,8 +2,8 @@
 #include "kv/auth/auth_impl.h"
 
 #include "base/check.h"
-#include "base/pb/pb.h"
 #include "base/containers/array.h"
+#include "base/pb/pb.h"
 #include <stdlib.h>
 
 /* --- records in memory -------------------------------------------------------------------------------------------- */

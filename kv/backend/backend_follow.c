@@ -2,8 +2,8 @@
 #include "kv/backend/backend_follow.h"
 
 #include "base/check.h"
-#include "base/error.h"
 #include "base/containers/array.h"
+#include "base/error.h"
 #include <stdlib.h>
 
 enum { HEAD = 3, OP_COST = 64 /* a record's share of the budget, besides its bytes */ };

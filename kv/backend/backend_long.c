@@ -2,8 +2,8 @@
 #include "kv/backend/backend_long.h"
 
 #include "base/check.h"
-#include "base/error.h"
 #include "base/containers/array.h"
+#include "base/error.h"
 #include <openssl/sha.h>
 #include <stdlib.h>
 

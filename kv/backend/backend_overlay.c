@@ -3,9 +3,9 @@
 
 #include "base/arena.h"
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "base/error.h"
 #include "kv/backend/backend_impl.h"
-#include "base/containers/array.h"
 #include <stdlib.h>
 
 struct change {

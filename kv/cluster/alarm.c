@@ -1,7 +1,7 @@
 /* Applies alarm requests and stores the active alarms. */
 #include "kv/cluster/alarm.h"
-#include "kv/kv_impl.h"
 #include "base/containers/array.h"
+#include "kv/kv_impl.h"
 
 #include <stdlib.h>
 

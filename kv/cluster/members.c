@@ -1,10 +1,10 @@
 /* Validates and applies membership changes, and stores the members. */
 #include "kv/cluster/members.h"
+#include "base/containers/array.h"
 #include "kv/cluster/learners.h"
 #include "kv/cluster/members_json.h"
 #include "kv/cluster/replacements.h"
 #include "kv/kv_impl.h"
-#include "base/containers/array.h"
 
 #include <stdio.h>
 #include <stdlib.h>

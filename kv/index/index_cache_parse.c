@@ -1,8 +1,8 @@
 /* Parses the index cache. The input is untrusted: the result is a valid index or an error. */
+#include "base/containers/array.h"
 #include "base/crc32c.h"
 #include "kv/index/index_cache_format.h"
 #include "kv/index/index_cache_format_impl.h"
-#include "base/containers/array.h"
 
 #include <stdlib.h>
 

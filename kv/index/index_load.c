@@ -4,9 +4,9 @@
  * With a million keys, every lookup in the table misses the CPU cache, so index_load_expect prefetches the slot. The
  * hash's high bits select the slot, so a growing table is copied sequentially. */
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "base/os/memory.h"
 #include "kv/index/index_impl.h"
-#include "base/containers/array.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Finds leases by id, and attaches, moves and detaches their keys. The other lease files build on this one. */
 #include "base/check.h"
-#include "kv/lease/lease_impl.h"
 #include "base/containers/array.h"
+#include "kv/lease/lease_impl.h"
 #include <stdlib.h>
 
 struct lease *lease_find(const struct lease_table *t, int64_t id)

@@ -1,11 +1,11 @@
 /* Builds batches of backend changes and tracks them until they are committed. */
 #include "kv/mvcc/batch.h"
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "kv/backend/backend_overlay.h"
 #include "kv/kv_impl.h"
 #include "kv/mvcc/view.h"
 #include "kv/recovery/index_cache_load.h"
-#include "base/containers/array.h"
 
 #include <stdlib.h>
 

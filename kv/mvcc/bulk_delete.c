@@ -8,7 +8,7 @@
 
 static struct index_range range_of(const Etcdserverpb__DeleteRangeRequest *request)
 {
-    return (struct index_range){op_bytes(request->key), op_bytes(request->range_end)};
+    return (struct index_range){pb_bytes(request->key), pb_bytes(request->range_end)};
 }
 
 bool bulk_delete_fits(const struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request)
@@ -66,7 +66,7 @@ int bulk_delete_decide(struct kv *kv, const Etcdserverpb__DeleteRangeRequest *re
 
 static bool puts_into(const struct kv *kv, const Etcdserverpb__PutRequest *put)
 {
-    return index_range_deleted(kv->index, op_bytes(put->key));
+    return index_range_deleted(kv->index, pb_bytes(put->key));
 }
 
 /* Does the request's range overlap the bulk delete's, which always has a range end? */

@@ -2,9 +2,9 @@
  * old revisions. Records are deleted in revision order, and batches keep that order. So a crash never removes a
  * tombstone before the revisions that it hides, and a restarted compaction gives the same result. */
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "base/failpoint.h"
 #include "kv/kv_impl.h"
-#include "base/containers/array.h"
 
 #include <stdlib.h>
 

@@ -2,9 +2,9 @@
 #include "kv/mvcc/compact_hash.h"
 #include "base/budget.h"
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "base/crc32c.h"
 #include "kv/kv.h"
-#include "base/containers/array.h"
 
 #include <stdlib.h>
 

@@ -3,17 +3,8 @@
 #define KV_MVCC_OP_H
 
 #include "base/bytes.h"
+#include "base/pb/pb_bytes.h"
 #include "kv/kv.h"
-
-static inline struct bytes op_bytes(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data, data.len);
-}
-
-static inline ProtobufCBinaryData op_binary(struct bytes b)
-{
-    return (ProtobufCBinaryData){.len = b.len, .data = (uint8_t *)b.data};
-}
 
 /* Does any branch put a key twice, or put a key that it deletes (mvcc.md "Duplicate check")? 0 or ERR_DUPLICATE_KEY. */
 int op_check_duplicates(const Etcdserverpb__TxnRequest *txn);

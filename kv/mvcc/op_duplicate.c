@@ -204,7 +204,7 @@ static void collect_deletes(Etcdserverpb__RequestOp *const *ops, size_t count, s
             run.items = mem_alloc(count * sizeof run.items[0]);
         }
         const Etcdserverpb__DeleteRangeRequest *d = ops[i]->request_delete_range;
-        struct interval interval = {op_bytes(d->key), op_bytes(d->range_end), d->range_end.len == 0};
+        struct interval interval = {pb_bytes(d->key), pb_bytes(d->range_end), d->range_end.len == 0};
         if (interval.point || bytes_compare(interval.begin, interval.end) < 0) {
             run.items[run.count++] = interval;
         }
@@ -263,7 +263,7 @@ static int check_branch(Etcdserverpb__RequestOp *const *ops, size_t count, struc
         if (ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
             continue;
         }
-        struct bytes key = op_bytes(ops[i]->request_put->key);
+        struct bytes key = pb_bytes(ops[i]->request_put->key);
         if (key_set_has(&out->puts, key) || interval_set_has(&out->deletes, key)) {
             return ERR_DUPLICATE_KEY;
         }

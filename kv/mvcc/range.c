@@ -69,7 +69,7 @@ static void open_range(struct kv *kv, const Etcdserverpb__RangeRequest *request,
                        struct kv_range *range)
 {
     struct kv_range_work *work = mem_zalloc(sizeof *work);
-    work->range = (struct index_range){op_bytes(request->key), op_bytes(request->range_end)};
+    work->range = (struct index_range){pb_bytes(request->key), pb_bytes(request->range_end)};
     work->request = request;
     work->current = current;
     work->tag = KVS_TAG;

@@ -184,8 +184,8 @@ Mvccpb__KeyValue *range_message(const struct row_fields *fields, struct arena *a
 {
     Mvccpb__KeyValue *message = arena_alloc(arena, sizeof *message);
     mvccpb__key_value__init(message);
-    message->key = op_binary(arena_copy(arena, fields->key));
-    message->value = op_binary(arena_copy(arena, fields->value));
+    message->key = pb_binary(arena_copy(arena, fields->key));
+    message->value = pb_binary(arena_copy(arena, fields->value));
     message->create_revision = fields->create_revision;
     message->mod_revision = fields->mod_revision;
     message->version = fields->version;
@@ -236,7 +236,7 @@ bool kv_get(struct kv *kv, const Etcdserverpb__RangeRequest *request, struct are
         return true;
     }
     int64_t revision = request->revision > 0 ? request->revision : kv->revision;
-    const struct index_key *key = index_find(kv->index, op_bytes(request->key));
+    const struct index_key *key = index_find(kv->index, pb_bytes(request->key));
     const struct index_change *change = key == NULL ? NULL : index_at(kv->index, key, revision);
     if (change != NULL) {
         struct row_reader rows = {0};

@@ -1,8 +1,8 @@
 /* Collects and sorts the keys of a sorted or filtered range read. */
 #include "kv/mvcc/range_sort.h"
 #include "base/check.h"
-#include "kv/kv_impl.h"
 #include "base/containers/array.h"
+#include "kv/kv_impl.h"
 
 #include <stdlib.h>
 

@@ -2,9 +2,9 @@
  * A part is encoded as: the tags and lengths that enclose it, its head, the records of its read, and its tail. */
 #include "kv/mvcc/response.h"
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "base/pb/pb.h"
 #include "kv/mvcc/range.h"
-#include "base/containers/array.h"
 
 #include <stdlib.h>
 

@@ -85,7 +85,7 @@ static int compare_fields(const Etcdserverpb__Compare *c, const struct row_field
     switch (c->target) {
     case ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE:
         return bytes_compare(fields->value, c->target_union_case == ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE
-                                                ? op_bytes(c->value)
+                                                ? pb_bytes(c->value)
                                                 : (struct bytes){0});
     case ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE:
         return order_numbers(
@@ -137,7 +137,7 @@ static int compare_nothing(const Etcdserverpb__Compare *c)
 static int compare_one(struct txn_run *run, const Etcdserverpb__Compare *c, size_t *budget, bool *met)
 {
     if (!run->compare_open) {
-        run->compare_range = (struct index_range){op_bytes(c->key), op_bytes(c->range_end)};
+        run->compare_range = (struct index_range){pb_bytes(c->key), pb_bytes(c->range_end)};
         index_walk_range(&run->compare_walk, run->kv->index, &run->compare_range);
         run->compare_open = true;
         run->compare_met = false;
@@ -382,7 +382,7 @@ static size_t old_bytes(const struct txn_run *run, const Etcdserverpb__PutReques
     if (!put->ignore_value && !put->ignore_lease && !(put->prev_kv && run->deferred != NULL)) {
         return 0;
     }
-    const struct index_key *key = index_find(run->kv->index, op_bytes(put->key));
+    const struct index_key *key = index_find(run->kv->index, pb_bytes(put->key));
     return key == NULL ? 0 : key->newest.len;
 }
 
@@ -515,7 +515,7 @@ static int check_revision(const struct kv *kv, const struct auth_who *who)
 
 int kv_permit_range(struct kv *kv, const struct auth_who *who, const Etcdserverpb__RangeRequest *request)
 {
-    int error = auth_permit(&kv->auth, who, AUTH_READ, op_bytes(request->key), op_bytes(request->range_end));
+    int error = auth_permit(&kv->auth, who, AUTH_READ, pb_bytes(request->key), pb_bytes(request->range_end));
     return error != 0 ? error : check_revision(kv, who);
 }
 

@@ -12,7 +12,7 @@ int txn_check_put(const struct kv *kv, const Etcdserverpb__PutRequest *request)
         return ERR_LEASE_NOT_FOUND;
     }
     if (request->ignore_value || request->ignore_lease) {
-        const struct index_key *key = index_find(kv->index, op_bytes(request->key));
+        const struct index_key *key = index_find(kv->index, pb_bytes(request->key));
         if (key == NULL || !index_change_live(&key->newest)) {
             return ERR_KEY_NOT_FOUND;
         }
@@ -31,12 +31,12 @@ static int put_over_old(struct kv *kv, struct index_key *key, const Etcdserverpb
     int error = may_wait ? row_reader_get(kv, &rows, revision, &row) : row_reader_try(kv, &rows, revision, &row);
     error = error != 0 ? error : row_decode(row, &old);
     if (error == 0) {
-        struct bytes value = request->ignore_value ? old.value : op_bytes(request->value);
+        struct bytes value = request->ignore_value ? old.value : pb_bytes(request->value);
         int64_t lease = request->ignore_lease ? old.lease : request->lease;
         if (prev) {
             response->prev_kv = range_message(&old, arena);
         }
-        kv_write_put(kv, key, op_bytes(request->key), value, lease);
+        kv_write_put(kv, key, pb_bytes(request->key), value, lease);
     }
     row_reader_end(&rows);
     return error;
@@ -48,7 +48,7 @@ int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, struct kv_de
     int error = 0;
     kv->counts.puts++;
     kv->counts.put_bytes += request->key.len + request->value.len;
-    struct index_key *key = index_find_for_put(kv->index, op_bytes(request->key));
+    struct index_key *key = index_find_for_put(kv->index, pb_bytes(request->key));
     bool live = key != NULL && index_change_live(&key->newest);
     bool prev = live && request->prev_kv && deferred != NULL;
     if (prev && !deferred_fits(deferred, key->newest.len)) {
@@ -65,7 +65,7 @@ int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, struct kv_de
         prev = false;
     }
     if (!prev && !keeps_old) {
-        kv_write_put(kv, key, op_bytes(request->key), op_bytes(request->value), request->lease);
+        kv_write_put(kv, key, pb_bytes(request->key), pb_bytes(request->value), request->lease);
     }
     response->header = kv_header(arena, kv->write.main);
     return error;
@@ -79,7 +79,7 @@ void txn_delete_begin(struct txn_delete *del, struct kv *kv, const Etcdserverpb_
     kv->counts.deletes++;
     *del = (struct txn_delete){.request = request, .response = response, .deferred = deferred};
     del->prev = request->prev_kv && deferred != NULL;
-    del->range = (struct index_range){op_bytes(request->key), op_bytes(request->range_end)};
+    del->range = (struct index_range){pb_bytes(request->key), pb_bytes(request->range_end)};
     index_walk_range(&del->walk, kv->index, &del->range);
     if (del->prev && !deferred_fits(deferred, index_measure(kv->index, &del->range).bytes)) {
         deferred_add_previous(kv, deferred, arena, &response->base, request->key, request->range_end);

@@ -20,12 +20,12 @@ struct walk {
 
 static void visit_put(const struct walk *walk, const Etcdserverpb__PutRequest *put)
 {
-    walk->visit(walk->arg, &(struct key_write){.key = op_bytes(put->key), .put = put});
+    walk->visit(walk->arg, &(struct key_write){.key = pb_bytes(put->key), .put = put});
 }
 
 static void visit_delete(const struct walk *walk, const Etcdserverpb__DeleteRangeRequest *request)
 {
-    walk->visit(walk->arg, &(struct key_write){.key = op_bytes(request->key), .end = op_bytes(request->range_end)});
+    walk->visit(walk->arg, &(struct key_write){.key = pb_bytes(request->key), .end = pb_bytes(request->range_end)});
 }
 
 static void enter_branch(struct walk *walk, struct branch branch)

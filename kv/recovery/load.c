@@ -6,9 +6,9 @@
  * is used if it matches them exactly. */
 #include "kv/recovery/load.h"
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "kv/kv_impl.h"
 #include "kv/recovery/index_cache_load.h"
-#include "base/containers/array.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
  * all watchers of an item, encoded once), watch_id, fragment, and the shared bytes of the events. */
 #include "base/canary.h"
 #include "base/check.h"
-#include "kv/watch/watch_impl.h"
 #include "base/containers/array.h"
+#include "kv/watch/watch_impl.h"
 #include <stdlib.h>
 
 enum { TAG_WATCH_ID = 0x10, TAG_FRAGMENT = 0x38, TAG_EVENTS = 0x5a };

@@ -1,5 +1,6 @@
 /* Reads --config-file, with etcd's keys, nesting and types (beside.md, "Configuration file"). Each key maps to a
  * flag. Its value is converted to text and parsed as that flag's value. */
+#include "base/buffer_move.h"
 #include "base/net/address.h"
 #include "base/text/yaml.h"
 #include "server/config/file_keys.h"
@@ -102,9 +103,7 @@ static const char *joined(struct arena *arena, const struct yaml_value *value)
     for (size_t i = 0; i < value->count; i++) {
         buffer_printf(&text, "%s%s", i == 0 ? "" : ",", value->items[i].value->written);
     }
-    const char *copy = arena_printf(arena, "%.*s", (int)text.len, text.len == 0 ? "" : (const char *)text.data);
-    buffer_free(&text);
-    return copy;
+    return buffer_move_text(&text, arena);
 }
 
 /* Words the error for an invalid value as etcd does. (etcd prints a URL error to stderr, without a log line.) */
@@ -437,7 +436,6 @@ const char *flags_from_file(struct config *c, const char *path, struct flags_giv
         : text.len > MAX_FILE_BYTES
             ? arena_printf(&c->arena, "%s exceeds the maximum size of a configuration file (128 KiB)", path)
             : flags_from_text(c, path, buffer_bytes(&text), given);
-    c->config_text = arena_copy(&c->arena, buffer_bytes(&text));
-    buffer_free(&text);
+    c->config_text = buffer_move_bytes(&text, &c->arena);
     return error;
 }

@@ -278,15 +278,6 @@ static const char *check_audit(struct config *c)
                : NULL;
 }
 
-static const char *duration_text(struct arena *arena, int64_t ns)
-{
-    struct buffer text = {0};
-    gotext_print_duration(&text, ns);
-    const char *copy = arena_printf(arena, "%.*s", (int)text.len, (const char *)text.data);
-    buffer_free(&text);
-    return copy;
-}
-
 static const char *check_upkeep(struct config *c)
 {
     if (gates_on(&c->gates, GATE_LEASE_CHECKPOINT_PERSIST) && !gates_on(&c->gates, GATE_LEASE_CHECKPOINT)) {
@@ -294,11 +285,11 @@ static const char *check_upkeep(struct config *c)
     }
     if (c->compact_hash_check_ns < MS) {
         return arena_printf(&c->arena, "--compact-hash-check-time must be >0 (set to %s)",
-                            duration_text(&c->arena, c->compact_hash_check_ns));
+                            gotext_duration_text(&c->arena, c->compact_hash_check_ns));
     }
     if (c->corrupt_check_ns < 0 || (c->corrupt_check_ns > 0 && c->corrupt_check_ns < MS)) {
         return arena_printf(&c->arena, "--corrupt-check-time %s: expected 0 or at least 1ms",
-                            duration_text(&c->arena, c->corrupt_check_ns));
+                            gotext_duration_text(&c->arena, c->corrupt_check_ns));
     }
     return NULL;
 }
@@ -310,7 +301,7 @@ static const char *check_repairs(struct config *c)
                                                                : SELF_HEAL_REPAIR;
     if (c->scrub_interval_ns != 0 && c->scrub_interval_ns < 1000 * MS) {
         return arena_printf(&c->arena, "--scrub-interval must be 0 or at least 1s, such as 168h, not %s",
-                            duration_text(&c->arena, c->scrub_interval_ns));
+                            gotext_duration_text(&c->arena, c->scrub_interval_ns));
     }
     return c->leader_priority > 100 ? "--leader-priority must be between 0 and 100" : NULL;
 }

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/pb/pb.h"
+#include "base/pb/pb_bytes.h"
 
 /* Returns the roles in a user's record, as a NULL-terminated array. */
 static const char *const *roles_of(const struct shared *row, struct arena *arena)
@@ -16,11 +17,6 @@ static const char *const *roles_of(const struct shared *row, struct arena *arena
         roles[i] = user->roles[i];
     }
     return roles;
-}
-
-static struct bytes view(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data, data.len);
 }
 
 static void log_user(const struct auth_change *change, const Etcdserverpb__InternalRaftRequest *r, struct arena *arena)
@@ -62,11 +58,11 @@ static void log_role(const Etcdserverpb__InternalRaftRequest *r)
         log_info("granted/updated a permission to a user", /* etcd's message, although this is a role */
                  log_str("user-name", r->auth_role_grant_permission->name),
                  log_str("permission-name", permission_name(permission->permtype)),
-                 log_bytes("key", view(permission->key)), log_bytes("range-end", view(permission->range_end)));
+                 log_bytes("key", pb_bytes(permission->key)), log_bytes("range-end", pb_bytes(permission->range_end)));
     } else if (r->auth_role_revoke_permission != NULL) {
         log_info("revoked a permission on range", log_str("role-name", r->auth_role_revoke_permission->role),
-                 log_bytes("key", view(r->auth_role_revoke_permission->key)),
-                 log_bytes("range-end", view(r->auth_role_revoke_permission->range_end)));
+                 log_bytes("key", pb_bytes(r->auth_role_revoke_permission->key)),
+                 log_bytes("range-end", pb_bytes(r->auth_role_revoke_permission->range_end)));
     }
 }
 

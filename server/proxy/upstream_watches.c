@@ -1,4 +1,5 @@
 /* Upstream watches: the proxy's watches on the members, which identical client watches share (watches.h). */
+#include "base/buffer_move.h"
 #include "base/error.h"
 #include "base/pb/pb.h"
 #include "server/proxy/metadata.h"
@@ -20,9 +21,7 @@ static struct bytes key_of(const struct call *call, const Etcdserverpb__WatchCre
         buffer_printf(&key, "%c%s=", 0, metadata[i].name);
         buffer_append(&key, metadata[i].value.data, metadata[i].value.len);
     }
-    struct bytes copy = arena_copy(arena, buffer_bytes(&key));
-    buffer_free(&key);
-    return copy;
+    return buffer_move_bytes(&key, arena);
 }
 
 static struct kind *kind_of(struct viewer *viewer, const Etcdserverpb__WatchCreateRequest *asked)

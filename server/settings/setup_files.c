@@ -1,5 +1,6 @@
 #include "server/settings/setup_files.h"
 
+#include "base/buffer_move.h"
 #include "base/check.h"
 #include "base/net/address.h"
 #include "base/os/read_file.h"
@@ -52,14 +53,6 @@ char *setup_files_checksum(struct arena *arena, struct bytes text)
     return hex(arena, SHA256(text.data, text.len, hash));
 }
 
-/* Frees the buffer. */
-static char *finish(struct arena *arena, struct buffer *text)
-{
-    char *copy = arena_printf(arena, "%.*s", (int)text->len, text->len == 0 ? "" : (const char *)text->data);
-    buffer_free(text);
-    return copy;
-}
-
 /* --- settings and variables --------------------------------------------------------------------------------------- */
 
 static void put(struct arena *arena, struct setup_items *list, const char *name, const char *value, bool hidden)
@@ -87,7 +80,7 @@ static const char *text_of(struct arena *arena, const struct flag_info *flag, co
         for (size_t i = 0; i < value->count; i++) {
             buffer_printf(&text, "%s%s", i == 0 ? "" : ", ", value->items[i].value->written);
         }
-        return arena_printf(arena, "[%s]", finish(arena, &text));
+        return arena_printf(arena, "[%s]", buffer_move_text(&text, arena));
     }
     if (flag == NULL || flag->type == FLAG_STRING) {
         return value->written;
@@ -180,7 +173,7 @@ const char *setup_files_beside(struct arena *arena, const char *path, const char
     if (read_file(other, MAX_FILE_BYTES, &content, NULL) != 0) {
         content.len = 0;
     }
-    return finish(arena, &content);
+    return buffer_move_text(&content, arena);
 }
 
 static void list_cas(struct arena *arena, const char *text, Kedgepb__SetupFiles *files)
@@ -204,8 +197,8 @@ Kedgepb__SetupFiles *setup_files_read(struct arena *arena, const char *config_fi
 {
     struct buffer yaml = {0};
     const int error = read_file(config_file, MAX_FILE_BYTES, &yaml, NULL);
-    Kedgepb__SetupFiles *files =
-        setup_files_parse(arena, bytes_str(finish(arena, &yaml)), setup_files_beside(arena, config_file, "kedge.env"));
+    Kedgepb__SetupFiles *files = setup_files_parse(arena, bytes_str(buffer_move_text(&yaml, arena)),
+                                                   setup_files_beside(arena, config_file, "kedge.env"));
     if (error != 0) {
         files->error = arena_printf(arena, "%s", address_error(error));
     }

@@ -34,15 +34,6 @@ struct value {
 
 /* --- plain values ------------------------------------------------------------------------------------------------- */
 
-static const char *duration(struct arena *arena, int64_t ns)
-{
-    struct buffer out = {0};
-    gotext_print_duration(&out, ns);
-    const char *text = arena_printf(arena, "%.*s", (int)out.len, (const char *)out.data);
-    buffer_free(&out);
-    return text;
-}
-
 static const char *number(struct arena *arena, uint64_t value)
 {
     return arena_printf(arena, "%" PRIu64, value);
@@ -98,7 +89,7 @@ static const char *by_type(struct arena *arena, const struct config *c, const st
     case FLAG_UINT:
         return number(arena, *(const uint64_t *)field);
     case FLAG_DURATION:
-        return duration(arena, *(const int64_t *)field);
+        return gotext_duration_text(arena, *(const int64_t *)field);
     case FLAG_ORIGINS:
     case FLAG_STRINGS:
         return set_of(arena, list->items, list->count);
@@ -308,7 +299,7 @@ static const char *text_of(struct arena *arena, const struct shared_settings *s,
     case AT(auto_compaction_retention):
         return c->auto_compaction_revisions != 0
                    ? arena_printf(arena, "%" PRId64 " revisions", c->auto_compaction_revisions)
-               : c->auto_compaction_period_ns != 0 ? duration(arena, c->auto_compaction_period_ns)
+               : c->auto_compaction_period_ns != 0 ? gotext_duration_text(arena, c->auto_compaction_period_ns)
                                                    : "disabled";
     case AT(client_tls.trusted_ca_file):
         return ca_keys(arena, s->client_tls);

@@ -2,6 +2,7 @@
  * ValidateClusterAndAssignIDs). */
 #include "server/startup/join.h"
 
+#include "base/buffer_move.h"
 #include "base/log.h"
 #include "base/text/shell.h"
 #include "base/version.h"
@@ -95,9 +96,7 @@ static const char *cluster_text(struct config *c, const struct survey *cluster)
         buffer_printf(&out, "]}}");
     }
     buffer_printf(&out, "] RemovedMemberIDs:[]}");
-    const char *text = arena_printf(&c->arena, "%.*s", (int)out.len, (const char *)out.data);
-    buffer_free(&out);
-    return text;
+    return buffer_move_text(&out, &c->arena);
 }
 
 /* Returns the configured member with the same peer URLs as `member`, or NULL with the last mismatch in *why. */

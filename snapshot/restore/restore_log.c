@@ -1,6 +1,7 @@
 /* Creates the membership and the initial WAL of a restored cluster. */
 #include "snapshot/restore/restore_log.h"
 
+#include "base/buffer_move.h"
 #include "base/canary.h"
 #include "base/check.h"
 #include "base/error.h"
@@ -169,9 +170,7 @@ static struct bytes change_of(struct restore_log *log, size_t i)
     raft_conf_change_encode(
         &data,
         &(struct raft_conf_change){.type = RAFT_ADD_LEARNER, .node_id = log->ids[i], .context = log->rows[i].value});
-    const struct bytes change = arena_copy(&log->arena, buffer_bytes(&data));
-    buffer_free(&data);
-    return change;
+    return buffer_move_bytes(&data, &log->arena);
 }
 
 static struct raft_entry *entries_of(struct restore_log *log)

@@ -1,6 +1,7 @@
 /* A blocking HTTP client for object storage, running on a private event loop. */
 #include "snapshot/s3/object_http.h"
 
+#include "base/buffer_move.h"
 #include "base/check.h"
 #include "base/net/http/http1_client.h"
 #include "base/net/tls/tls.h"
@@ -111,9 +112,7 @@ static const char *authority(struct arena *arena, const struct object_endpoint *
 {
     struct buffer text = {0};
     object_endpoint_print(place, &text);
-    const char *copy = arena_printf(arena, "%.*s", (int)text.len, (const char *)text.data);
-    buffer_free(&text);
-    return copy;
+    return buffer_move_text(&text, arena);
 }
 
 static const char *begin(struct object_http *http, const struct object_http_request *q)

@@ -1,6 +1,7 @@
 /* Builds, parses and prints JSON trees. */
 #include "cmd/common/kubernetes/json_tree.h"
 
+#include "base/buffer_move.h"
 #include "base/text/escape.h"
 #include "base/text/json_field.h"
 #include "base/text/json_scan.h"
@@ -103,9 +104,7 @@ static struct bytes unquote(struct arena *arena, struct bytes quoted)
     }
     struct buffer plain = {0};
     json_value_string(quoted, &plain, NULL);
-    struct bytes copy = arena_copy(arena, buffer_bytes(&plain));
-    buffer_free(&plain);
-    return copy;
+    return buffer_move_bytes(&plain, arena);
 }
 
 /* The value is valid, and has no white space around it. */

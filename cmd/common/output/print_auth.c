@@ -1,4 +1,5 @@
 /* Prints users, roles and permissions in the formats that etcdctl supports for each. */
+#include "base/pb/pb_bytes.h"
 #include "base/text/gotext.h"
 #include "cmd/common/output/print.h"
 
@@ -74,11 +75,6 @@ int printer_roles(struct printer *p, const Etcdserverpb__AuthRoleListResponse *r
 
 /* --- permissions -------------------------------------------------------------------------------------------------- */
 
-static struct bytes view(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data, data.len);
-}
-
 static void append(struct printer *p, const char *before, struct bytes text)
 {
     buffer_printf(&p->out, "%s", before);
@@ -88,7 +84,7 @@ static void append(struct printer *p, const char *before, struct bytes text)
 /* Prints a permission's range: "foo", "[a, c)", "[pre/, pre0) (prefix pre/)" or "[z, <open ended>". */
 static void print_range(struct printer *p, const Authpb__Permission *permission)
 {
-    struct bytes key = view(permission->key), end = view(permission->range_end);
+    struct bytes key = pb_bytes(permission->key), end = pb_bytes(permission->range_end);
     if (end.len == 0) {
         append(p, "\t", key);
         buffer_printf(&p->out, "\n");
@@ -127,8 +123,8 @@ static void print_fields(struct printer *p, const Etcdserverpb__AuthRoleGetRespo
         const Authpb__Permission *permission = r->perm[i];
         unsigned type = (unsigned)permission->permtype;
         buffer_printf(&p->out, "\"PermType\" :  %s\n", type < 3 ? types[type] : arena_printf(p->arena, "%u", type));
-        print_fields_text(p, "Key", view(permission->key));
-        print_fields_text(p, "RangeEnd", view(permission->range_end));
+        print_fields_text(p, "Key", pb_bytes(permission->key));
+        print_fields_text(p, "RangeEnd", pb_bytes(permission->range_end));
     }
 }
 

@@ -1,4 +1,5 @@
 /* The "fields" output format: lines of the form "Name" : value, with strings quoted as in Go. */
+#include "base/pb/pb_bytes.h"
 #include "base/text/gotext.h"
 #include "cmd/common/output/print.h"
 #include "kv/cluster/alarm_name.h"
@@ -36,11 +37,6 @@ void print_fields_text(struct printer *p, const char *name, struct bytes text)
     print_quoted(p, "", name, text);
 }
 
-static struct bytes view(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data, data.len);
-}
-
 void print_fields_header(struct printer *p, const Etcdserverpb__ResponseHeader *h)
 {
     static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
@@ -57,11 +53,11 @@ static void print_kv(struct printer *p, const char *prefix, const Mvccpb__KeyVal
 {
     static const Mvccpb__KeyValue none = MVCCPB__KEY_VALUE__INIT;
     kv = kv == NULL ? &none : kv;
-    print_quoted(p, prefix, "Key", view(kv->key));
+    print_quoted(p, prefix, "Key", pb_bytes(kv->key));
     buffer_printf(&p->out, "\"%sCreateRevision\" : %lld\n", prefix, (long long)kv->create_revision);
     buffer_printf(&p->out, "\"%sModRevision\" : %lld\n", prefix, (long long)kv->mod_revision);
     buffer_printf(&p->out, "\"%sVersion\" : %lld\n", prefix, (long long)kv->version);
-    print_quoted(p, prefix, "Value", view(kv->value));
+    print_quoted(p, prefix, "Value", pb_bytes(kv->value));
     print_lease(p, prefix, "Lease", kv->lease);
 }
 
@@ -140,7 +136,7 @@ void print_fields_time_to_live(struct printer *p, const Etcdserverpb__LeaseTimeT
     print_fields_lease(p, r->header, r->id, r->ttl);
     print_number(p, "GrantedTTL", r->grantedttl);
     for (size_t i = 0; i < r->n_keys; i++) {
-        print_quoted(p, "", "Key", view(r->keys[i]));
+        print_quoted(p, "", "Key", pb_bytes(r->keys[i]));
     }
 }
 

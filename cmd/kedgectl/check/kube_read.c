@@ -152,7 +152,7 @@ static void request_page(struct listing *l)
     ProtobufCBinaryData prefix = kube_resource_prefix(k, l->resource);
     l->streamed = !k->no_range_stream;
     l->more = false;
-    request.key = l->next_key.len > 0 ? session_binary(buffer_bytes(&l->next_key)) : prefix;
+    request.key = l->next_key.len > 0 ? pb_binary(buffer_bytes(&l->next_key)) : prefix;
     request.range_end = ops_prefix_end(&k->scratch, prefix);
     request.revision = l->revision;
     request.limit = l->streamed ? 0 : PAGE_KEYS;

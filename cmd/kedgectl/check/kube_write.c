@@ -48,7 +48,7 @@ static void txn_init(struct txn *t, ProtobufCBinaryData key, struct bytes value,
                       ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT,
                       ETCDSERVERPB__RANGE_REQUEST__INIT};
     t->compare.key = t->put.key = t->del.key = t->get.key = key;
-    t->put.value = session_binary(value);
+    t->put.value = pb_binary(value);
     if (value.len > 0) {
         t->success.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
         t->success.request_put = &t->put;

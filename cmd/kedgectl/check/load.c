@@ -1,9 +1,9 @@
 /* Runs the write workload of the check commands and collects latencies and errors (see load.h). */
 #include "cmd/kedgectl/check/load.h"
+#include "base/containers/array.h"
 #include "base/net/loop.h"
 #include "base/os/clock.h"
 #include "base/random.h"
-#include "base/containers/array.h"
 #include <math.h>
 #include <stdlib.h>
 #include <sys/resource.h>

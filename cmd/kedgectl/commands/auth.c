@@ -340,7 +340,7 @@ int verb_role_list(struct cli_call *call)
 static int permitted_range(struct cli_call *call, int place, ProtobufCBinaryData *key, ProtobufCBinaryData *end)
 {
     bool prefix = cli_bool(call, "prefix"), from_key = cli_bool(call, "from-key");
-    const ProtobufCBinaryData zero = session_binary(bytes_of("", 1));
+    const ProtobufCBinaryData zero = pb_binary(bytes_of("", 1));
     *key = session_arg(call, place);
     bool whole = key->len == 0;
     if (prefix && from_key) {

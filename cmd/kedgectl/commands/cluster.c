@@ -155,15 +155,6 @@ int verb_endpoint_hashkv(struct cli_call *call)
 
 /* --- health ------------------------------------------------------------------------------------------------------- */
 
-static const char *elapsed(struct arena *arena, uint64_t ns)
-{
-    struct buffer text = {0};
-    gotext_print_duration(&text, (int64_t)ns);
-    const char *copy = arena_printf(arena, "%.*s", (int)text.len, (const char *)text.data);
-    buffer_free(&text);
-    return copy;
-}
-
 /* An endpoint is healthy if it serves a linearizable read and no alarm is raised. */
 static void check_alarms(const struct session *s, struct client *client, struct endpoint_result *answer)
 {
@@ -202,7 +193,7 @@ int verb_endpoint_health(struct cli_call *call)
     for (size_t i = 0; i < count; i++) {
         const char *error = answers[i].error;
         items[i] = (struct endpoint_health){.endpoint = endpoints[i], .healthy = error == NULL};
-        items[i].took = elapsed(&call->arena, answers[i].took_ns);
+        items[i].took = gotext_duration_text(&call->arena, (int64_t)answers[i].took_ns);
         items[i].error = error == NULL ? "" : error;
         healthy = healthy && error == NULL;
     }

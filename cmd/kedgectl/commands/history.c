@@ -162,7 +162,7 @@ int verb_history(struct cli_call *call)
     request.key = session_arg(call, 0);
     request.range_end = several ? ops_prefix_end(&call->arena, request.key) : request.range_end;
     if (several && request.key.len == 0) {
-        request.key = session_binary(bytes_of("", 1)); /* the smallest key, because a request needs one */
+        request.key = pb_binary(bytes_of("", 1)); /* the smallest key, because a request needs one */
     }
     request.limit = (uint32_t)limit;
     request.since = cli_number(call, "since") == 0 ? 0 : time(NULL) - cli_number(call, "since") / 1000000000;

@@ -1,6 +1,7 @@
 /* The quota set, list and rm commands, which limit the keys under a prefix. A quota is stored as an ordinary key
  * (kv/usage/quota.h). */
 #include "kv/usage/quota.h"
+#include "base/buffer_move.h"
 #include "base/text/escape.h"
 #include "base/text/gotext.h"
 #include "base/text/human.h"
@@ -53,7 +54,7 @@ static const Kedgepb__UsageGroup *taken(struct session *s, struct bytes prefix, 
 {
     Kedgepb__UsageRequest request = KEDGEPB__USAGE_REQUEST__INIT;
     const Kedgepb__UsageResponse *response;
-    request.prefix = session_binary(prefix);
+    request.prefix = pb_binary(prefix);
     request.limit = 1;
     *error = usage_ask(s, &s->call->arena, &request, &response);
     return *error != NULL ? NULL : response->all;
@@ -89,9 +90,8 @@ static ProtobufCBinaryData quota_key(struct cli_call *call, int place)
     struct bytes prefix = cli_arg(call, place);
     buffer_append(&key, QUOTA_KEYS, sizeof QUOTA_KEYS - 1);
     buffer_append(&key, prefix.data, prefix.len);
-    struct bytes copy = arena_copy(&call->arena, buffer_bytes(&key));
-    buffer_free(&key);
-    return session_binary(copy);
+    struct bytes copy = buffer_move_bytes(&key, &call->arena);
+    return pb_binary(copy);
 }
 
 /* Prints the current usage next to the quota. Keys that already exceed the quota are not deleted. */
@@ -124,15 +124,14 @@ int verb_quota_set(struct cli_call *call)
     if (status == 0 && value.len == 0) {
         status = cli_fail(CLI_BAD_ARGS, "quota set needs --keys, --bytes or both");
     }
-    struct bytes text = arena_copy(&call->arena, buffer_bytes(&value));
-    buffer_free(&value);
+    struct bytes text = buffer_move_bytes(&value, &call->arena);
     status = status != 0 ? status : session_open(&s, call);
     if (status != 0) {
         return status;
     }
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     put.key = quota_key(call, 0);
-    put.value = session_binary(text);
+    put.value = pb_binary(text);
     quota_parse(text, &quota);
     const struct session_call what = {KV_PUT, false, s.timeout_ms};
     const char *error = session_unary(&s, &what, &put.base, &etcdserverpb__put_response__descriptor, &response);

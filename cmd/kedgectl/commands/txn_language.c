@@ -1,4 +1,6 @@
 /* Parses the input of txn: comparisons and operations. Words and quotes follow Go's Sscanf and strconv. */
+#include "base/buffer_move.h"
+#include "base/pb/pb_bytes.h"
 #include "base/text/gotext.h"
 #include "cmd/common/ops.h"
 #include "cmd/common/session.h"
@@ -242,18 +244,11 @@ static bool find_result(const char *op, Etcdserverpb__Compare *out)
     return false;
 }
 
-static ProtobufCBinaryData binary(struct bytes text)
-{
-    return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)text.data, .len = text.len};
-}
-
 static const char *quoted(struct arena *arena, struct bytes text)
 {
     struct buffer out = {0};
     gotext_quote(&out, text);
-    const char *copy = arena_printf(arena, "%.*s", (int)out.len, (const char *)out.data);
-    buffer_free(&out);
-    return copy;
+    return buffer_move_text(&out, arena);
 }
 
 #define FORM "; expected the form mod(\"key\") > \"0\""
@@ -283,9 +278,9 @@ int ops_compare(struct arena *arena, const char *line, Etcdserverpb__Compare *ou
     if (!find_result(parts.op, out)) {
         return cli_fail(CLI_INVALID_INPUT, "malformed comparison: %s (unknown operator %s)", line, parts.op);
     }
-    out->key = binary(parts.key);
+    out->key = pb_binary(parts.key);
     if (out->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE) {
-        out->value = binary(parts.value);
+        out->value = pb_binary(parts.value);
         return 0;
     }
     /* Leases are written in hexadecimal wherever a user gives one. */

@@ -158,7 +158,7 @@ static void print_json_list(struct undelete *u, const char *name, enum undelete_
         const struct undelete_key *key = &u->keys.items[i];
         if (key->state == state && (!lost_leases || key->lease_lost)) {
             Mvccpb__KeyValue kv = MVCCPB__KEY_VALUE__INIT;
-            kv.key = session_binary(key->key);
+            kv.key = pb_binary(key->key);
             kv.lease = state == UNDELETE_RESTORED && key->lease_lost == lost_leases ? key->lease : 0;
             buffer_printf(out, "%s", comma);
             json_message(out, &kv.base);

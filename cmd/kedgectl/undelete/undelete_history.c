@@ -59,8 +59,8 @@ static struct client_stream *watch_deletions(struct undelete *u, int64_t start)
     Etcdserverpb__WatchCreateRequest__FilterType no_put = ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT;
     Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
-    create.key = session_binary(u->start);
-    create.range_end = session_binary(u->end);
+    create.key = pb_binary(u->start);
+    create.range_end = pb_binary(u->end);
     create.start_revision = start;
     create.filters = &no_put;
     create.n_filters = 1;
@@ -188,8 +188,8 @@ static int ask_history(struct undelete *u, struct bytes start, struct bytes end,
     Kedgepb__HistoryRequest request = KEDGEPB__HISTORY_REQUEST__INIT;
     Kedgepb__HistoryResponse *response;
     struct arena arena = {0};
-    request.key = session_binary(start);
-    request.range_end = session_binary(end);
+    request.key = pb_binary(start);
+    request.range_end = pb_binary(end);
     request.since = u->aim.time_s;
     request.limit = HISTORY_LIMIT;
     *split = (struct bytes){0};

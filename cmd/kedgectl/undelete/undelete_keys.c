@@ -1,7 +1,7 @@
 /* The list of keys that undelete works on, and what the server knows about them, read in pages. */
+#include "base/containers/array.h"
 #include "base/os/clock.h"
 #include "cmd/kedgectl/undelete/undelete.h"
-#include "base/containers/array.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -105,7 +105,7 @@ int undelete_current_revision(struct undelete *u, int64_t *out)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     Etcdserverpb__RangeResponse *response;
-    request.key = session_binary(u->start);
+    request.key = pb_binary(u->start);
     request.count_only = true;
     int status = get(u, u->arena, &request, &response);
     *out = status == CLI_OK ? response->header->revision : 0;
@@ -115,8 +115,8 @@ int undelete_current_revision(struct undelete *u, int64_t *out)
 int undelete_list(struct undelete *u)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.key = session_binary(u->start);
-    request.range_end = session_binary(u->end);
+    request.key = pb_binary(u->start);
+    request.range_end = pb_binary(u->end);
     request.revision = u->revision;
     request.keys_only = true;
     request.limit = PAGE_KEYS;
@@ -131,7 +131,7 @@ int undelete_list(struct undelete *u)
         }
         more = status == CLI_OK && page->more && page->n_kvs > 0;
         if (more) {
-            request.key = session_binary(undelete_successor(u->arena, key_of(page->kvs[page->n_kvs - 1])));
+            request.key = pb_binary(undelete_successor(u->arena, key_of(page->kvs[page->n_kvs - 1])));
             undelete_progress(u, "Listed %zu keys", u->keys.count);
         }
         arena_free(&arena);
@@ -185,9 +185,9 @@ static int look_up(struct undelete *u, struct undelete_keys *keys, int64_t revis
         struct arena arena = {0};
         Etcdserverpb__RangeResponse *page;
         size_t end = keys->count - next < (size_t)request.limit ? keys->count : next + (size_t)request.limit;
-        request.key = session_binary(keys->items[next].key);
+        request.key = pb_binary(keys->items[next].key);
         request.range_end =
-            session_binary(end - next == 1 ? (struct bytes){0} : undelete_successor(&arena, keys->items[end - 1].key));
+            pb_binary(end - next == 1 ? (struct bytes){0} : undelete_successor(&arena, keys->items[end - 1].key));
         status = get(u, &arena, &request, &page);
         if (status == CLI_OK) {
             next = visit_page(u, keys, next, end, page, visit);

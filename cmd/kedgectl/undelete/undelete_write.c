@@ -63,15 +63,15 @@ static void add_guarded_put(struct arena *arena, Etcdserverpb__TxnRequest *txn, 
 {
     Etcdserverpb__Compare *absent = arena_alloc(arena, sizeof *absent);
     etcdserverpb__compare__init(absent);
-    absent->key = session_binary(key->key);
+    absent->key = pb_binary(key->key);
     absent->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
     absent->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
     txn->compare[txn->n_compare++] = absent;
 
     Etcdserverpb__PutRequest *put = arena_alloc(arena, sizeof *put);
     etcdserverpb__put_request__init(put);
-    put->key = session_binary(key->key);
-    put->value = session_binary(key->value);
+    put->key = pb_binary(key->key);
+    put->value = pb_binary(key->value);
     put->lease = key->lease_lost ? 0 : key->lease;
 
     Etcdserverpb__RequestOp *op = arena_alloc(arena, sizeof *op);

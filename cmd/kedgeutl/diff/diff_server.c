@@ -61,8 +61,8 @@ static const char *read_pages(struct session *s, struct bytes prefix, bool value
     do {
         Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
         const struct session_call what = {KV_RANGE, more, TIMEOUT_MS}; /* the first page is not retried */
-        request.key = session_binary(buffer_bytes(&from));
-        request.range_end = session_binary(buffer_bytes(&end));
+        request.key = pb_binary(buffer_bytes(&from));
+        request.range_end = pb_binary(buffer_bytes(&end));
         request.limit = PAGE_KEYS;
         request.revision = out->revision;
         arena_reset(&page);
@@ -129,8 +129,8 @@ static void read_times(struct session *s, struct bytes prefix, struct diff_side 
     size_t live = out->count;
     keymap_init(&seen, 0);
     buffer_prefix_end(&end, prefix);
-    request.key = session_binary(prefix.len == 0 ? bytes_of("", 1) : prefix);
-    request.range_end = session_binary(buffer_bytes(&end));
+    request.key = pb_binary(prefix.len == 0 ? bytes_of("", 1) : prefix);
+    request.range_end = pb_binary(buffer_bytes(&end));
     request.limit = HISTORY;
     const char *error =
         session_unary(s, &what, &request.base, &kedgepb__history_response__descriptor, (ProtobufCMessage **)&response);

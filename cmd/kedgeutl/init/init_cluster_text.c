@@ -1,6 +1,8 @@
 /* Formats a new cluster.yaml, and changes the members in an existing one without touching its other lines. */
 #include "cmd/kedgeutl/init/init_config.h"
 
+#include "base/buffer_move.h"
+
 static void print_path(struct arena *arena, struct buffer *out, const char *key, const char *path, const char *preset)
 {
     if (strcmp(path, preset) != 0) {
@@ -17,7 +19,7 @@ static void print_member(struct arena *arena, struct buffer *out, const struct i
     if (member->own.count > 0) {
         buffer_printf(&own, "    settings:\n%s", init_settings_format(arena, &member->own, 6, INIT_AS_WRITTEN));
     }
-    const char *more = init_text_of(arena, &own);
+    const char *more = buffer_move_text(&own, arena);
     buffer_printf(out, "  %s:%s %s\n%s", init_yaml_word(arena, member->name),
                   *more == '\0' ? "" : "\n    address:", init_yaml_word(arena, init_member_address(arena, member)),
                   more);
@@ -52,7 +54,7 @@ const char *init_cluster_format(struct arena *arena, const struct init_cluster *
                             "  #auto-compaction-retention: 1h\n");
     }
     buffer_printf(&out, "%s", init_settings_format(arena, &token, 2, INIT_FOR_SERVER));
-    return init_text_of(arena, &out);
+    return buffer_move_text(&out, arena);
 }
 
 /* --- changing the members ----------------------------------------------------------------------------------------- */
@@ -108,5 +110,5 @@ const char *init_cluster_comment_out(struct arena *arena, const char *text, cons
         buffer_printf(&out, "#%.*s", (int)(next_line(line) - line), line);
     }
     buffer_printf(&out, "%s", end);
-    return init_text_of(arena, &out);
+    return buffer_move_text(&out, arena);
 }

@@ -1,6 +1,7 @@
 /* Formats the configuration files of `kedgeutl init`, and reads a member's kedge.yaml back. */
 #include "cmd/kedgeutl/init/init_config.h"
 
+#include "base/buffer_move.h"
 #include "base/text/shell.h"
 #include "server/settings/setup_files.h"
 #include "snapshot/s3/object_url.h"
@@ -22,7 +23,7 @@ static const char *initial_cluster(struct arena *arena, const struct init_member
             buffer_printf(&out, "%s%s=%s", out.len == 0 ? "" : ",", each->name, each->peer_urls.items[k].text);
         }
     }
-    return init_text_of(arena, &out);
+    return buffer_move_text(&out, arena);
 }
 
 struct init_settings init_config_settings(struct arena *arena, const struct init_cluster *cluster,
@@ -133,11 +134,12 @@ const char *init_config_client(struct arena *arena, const struct init_members *m
         buffer_printf(&endpoints, "%s%s", i == 0 ? "" : ",", members->items[i].client_urls.items[0].text);
     }
     const char *word = shell_quote(arena, directory);
-    return with_checksum(arena, arena_printf(arena,
-                                             "# Source this file to point kedgectl and etcdctl at the cluster.\n"
-                                             "export ETCDCTL_ENDPOINTS=%s\nexport ETCDCTL_CACERT=%s/ca.crt\n"
-                                             "export ETCDCTL_CERT=%s/client.crt\nexport ETCDCTL_KEY=%s/client.key\n",
-                                             shell_quote(arena, init_text_of(arena, &endpoints)), word, word, word));
+    return with_checksum(arena,
+                         arena_printf(arena,
+                                      "# Source this file to point kedgectl and etcdctl at the cluster.\n"
+                                      "export ETCDCTL_ENDPOINTS=%s\nexport ETCDCTL_CACERT=%s/ca.crt\n"
+                                      "export ETCDCTL_CERT=%s/client.crt\nexport ETCDCTL_KEY=%s/client.key\n",
+                                      shell_quote(arena, buffer_move_text(&endpoints, arena)), word, word, word));
 }
 
 const char *init_config_prometheus(struct arena *arena, const struct init_members *members)
@@ -164,7 +166,7 @@ const char *init_config_prometheus(struct arena *arena, const struct init_member
                                       "    tls_config: {ca_file: ca.crt, cert_file: client.crt, key_file: client.key}\n"
                                       "    static_configs:\n"
                                       "      - targets: [%s]\n",
-                                      init_text_of(arena, &targets)));
+                                      buffer_move_text(&targets, arena)));
 }
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */

@@ -1,6 +1,7 @@
 /* Reads, compares and formats lists of server settings. */
 #include "cmd/kedgeutl/init/init_settings.h"
 
+#include "base/buffer_move.h"
 #include "base/text/gotext.h"
 #include "base/text/yaml_scalar.h"
 #include "server/config/file_keys.h"
@@ -100,7 +101,7 @@ static struct init_setting setting_of(struct arena *arena, const char *path, con
 {
     struct buffer out = {0};
     print_value(arena, &out, value);
-    const char *written = init_text_of(arena, &out);
+    const char *written = buffer_move_text(&out, arena);
     const struct flag_info *flag = init_settings_flag(path);
     const bool converts = flag != NULL && (value->kind == YAML_TEXT || value->kind == YAML_NUMBER);
     return (struct init_setting){.path = path,
@@ -229,5 +230,5 @@ const char *init_settings_format(struct arena *arena, const struct init_settings
 {
     struct buffer out = {0};
     print_section(arena, &out, settings, arena_zalloc(arena, settings->count + 1), "", indent, spelling);
-    return init_text_of(arena, &out);
+    return buffer_move_text(&out, arena);
 }

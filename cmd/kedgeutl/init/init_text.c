@@ -13,14 +13,6 @@ const char *init_yaml_word(struct arena *arena, const char *text)
     return plain ? text : gotext_quoted(arena, text);
 }
 
-const char *init_text_of(struct arena *arena, struct buffer *buffer)
-{
-    const char *text =
-        arena_printf(arena, "%.*s", (int)buffer->len, buffer->len == 0 ? "" : (const char *)buffer->data);
-    buffer_free(buffer);
-    return text;
-}
-
 bool init_path_is_within(const char *path, const char *directory)
 {
     size_t len = strlen(directory);

@@ -8,8 +8,6 @@
 
 /* The text as a YAML string, in quotes if it needs them, as "no" and "010" do. */
 const char *init_yaml_word(struct arena *arena, const char *text);
-/* Frees the buffer. */
-const char *init_text_of(struct arena *arena, struct buffer *buffer);
 bool init_is_printable(const char *text); /* ASCII */
 bool init_path_is_within(const char *path, const char *directory);
 const char *init_without_trailing_slashes(struct arena *arena, const char *path);

@@ -1,6 +1,7 @@
 /* Reads a directory, and collects the changes to it in memory. */
 #include "cmd/kedgeutl/init/init_tree.h"
 
+#include "base/buffer_move.h"
 #include "base/os/read_file.h"
 #include <dirent.h>
 #include <errno.h>
@@ -43,8 +44,7 @@ static struct bytes read_from_disk(struct init_tree *tree, const char *path)
                                                      MAX_FILE_BYTES, &content, NULL);
     fail_to_read(tree, path, error);
     buffer_append(&content, "", 1);
-    const struct bytes copy = arena_copy(tree->arena, buffer_bytes(&content));
-    buffer_free(&content);
+    const struct bytes copy = buffer_move_bytes(&content, tree->arena);
     return error == 0 ? bytes_of(copy.data, copy.len - 1) : (struct bytes){0};
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/pb/pb.h"
+#include "base/pb/pb_bytes.h"
 #include "kv/kv.h"
 
 #define ATTRIBUTES 12 /* maximum number per span */
@@ -58,16 +59,11 @@ void trace_attribute_yes(Otlp__Span *span, struct arena *arena, const char *key,
 
 /* --- requests ----------------------------------------------------------------------------------------------------- */
 
-static struct bytes of(ProtobufCBinaryData data)
-{
-    return bytes_of(data.data, data.len);
-}
-
 static void describe_range(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
 {
     const Etcdserverpb__RangeRequest *range = (const Etcdserverpb__RangeRequest *)message;
-    trace_attribute_text(span, arena, "range_begin", of(range->key));
-    trace_attribute_text(span, arena, "range_end", of(range->range_end));
+    trace_attribute_text(span, arena, "range_begin", pb_bytes(range->key));
+    trace_attribute_text(span, arena, "range_end", pb_bytes(range->range_end));
     trace_attribute_number(span, arena, "rev", range->revision);
     trace_attribute_number(span, arena, "limit", range->limit);
     trace_attribute_yes(span, arena, "count_only", range->count_only);
@@ -76,14 +72,14 @@ static void describe_range(const ProtobufCMessage *message, Otlp__Span *span, st
 
 static void describe_put(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
 {
-    trace_attribute_text(span, arena, "key", of(((const Etcdserverpb__PutRequest *)message)->key));
+    trace_attribute_text(span, arena, "key", pb_bytes(((const Etcdserverpb__PutRequest *)message)->key));
 }
 
 static void describe_delete(const ProtobufCMessage *message, Otlp__Span *span, struct arena *arena)
 {
     const Etcdserverpb__DeleteRangeRequest *request = (const Etcdserverpb__DeleteRangeRequest *)message;
-    trace_attribute_text(span, arena, "range_begin", of(request->key));
-    trace_attribute_text(span, arena, "range_end", of(request->range_end));
+    trace_attribute_text(span, arena, "range_begin", pb_bytes(request->key));
+    trace_attribute_text(span, arena, "range_end", pb_bytes(request->range_end));
 }
 
 /* Returns the key, type and lease of the txn's first success operation, which usually shows the txn's purpose. */
@@ -95,14 +91,14 @@ static struct bytes first_operation(const Etcdserverpb__TxnRequest *txn, const c
     switch (op == NULL ? ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET : op->request_case) {
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
         *type = "range";
-        return of(op->request_range->key);
+        return pb_bytes(op->request_range->key);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
         *type = "put";
         *lease = op->request_put->lease;
-        return of(op->request_put->key);
+        return pb_bytes(op->request_put->key);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         *type = "delete_range";
-        return of(op->request_delete_range->key);
+        return pb_bytes(op->request_delete_range->key);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         *type = "txn";
         return bytes_str("");
@@ -118,7 +114,7 @@ static void describe_txn(const ProtobufCMessage *message, Otlp__Span *span, stru
     int64_t lease;
     struct bytes key = first_operation(txn, &type, &lease);
     trace_attribute_text(span, arena, "compare_first_key",
-                         txn->n_compare == 0 ? bytes_str("") : of(txn->compare[0]->key));
+                         txn->n_compare == 0 ? bytes_str("") : pb_bytes(txn->compare[0]->key));
     trace_attribute_text(span, arena, "success_first_key", key);
     trace_attribute_text(span, arena, "success_first_type", bytes_str(type));
     trace_attribute_number(span, arena, "success_first_lease", lease);

@@ -7,9 +7,9 @@
  * leaf stays full. The emptied leaves become free pages. Records move with their stored checksums, so corruption stays
  * detectable. A leaf with an overflow value is skipped, because moving that record would rewrite its overflow pages. */
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "base/error.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
-#include "base/containers/array.h"
 #include <stdlib.h>
 
 enum {

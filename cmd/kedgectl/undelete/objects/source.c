@@ -55,7 +55,7 @@ static const char *ask(struct undelete *u, struct bytes key, int64_t revision, E
 {
     const struct session_call what = {KV_RANGE, true, u->session.timeout_ms};
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.key = session_binary(key);
+    request.key = pb_binary(key);
     request.revision = revision;
     return session_unary(&u->session, &what, &request.base, &etcdserverpb__range_response__descriptor,
                          (ProtobufCMessage **)out);

@@ -57,11 +57,11 @@ static int compare_pairs(const void *left, const void *right)
 {
     const Mvccpb__KeyValue *a = *(Mvccpb__KeyValue *const *)left, *b = *(Mvccpb__KeyValue *const *)right;
     const int orders[] = {
-        [TARGET(KEY)] = bytes_compare(op_bytes(a->key), op_bytes(b->key)),
+        [TARGET(KEY)] = bytes_compare(pb_bytes(a->key), pb_bytes(b->key)),
         [TARGET(VERSION)] = (int)(a->version - b->version),
         [TARGET(CREATE)] = (int)(a->create_revision - b->create_revision),
         [TARGET(MOD)] = (int)(a->mod_revision - b->mod_revision),
-        [TARGET(VALUE)] = bytes_compare(op_bytes(a->value), op_bytes(b->value)),
+        [TARGET(VALUE)] = bytes_compare(pb_bytes(a->value), pb_bytes(b->value)),
     };
     int order = orders[sorting->sort_target];
     return order == 0 ? orders[TARGET(KEY)] : sorting->sort_order == ORDER(DESCEND) ? -order : order;
