@@ -22,7 +22,7 @@ enum mark_question {
     MEMBER_FOUND_CORRUPTION = 1 << 0, /* even if the database opens */
     MEMBER_HASH_DIFFERS = 1 << 1,     /* from that of a quorum */
     /* The database was rebuilt. */
-    MEMBER_IS_UNVERIFIED = 1 << 2, /* it must compare hashes with its peers before it serves */
+    MEMBER_IS_UNVERIFIED = 1 << 2, /* it compares hashes with the peers that respond before it serves */
     MEMBER_REPLAYED = 1 << 3,      /* from the member's own files, not from a peer's snapshot */
 
     /* Its ID. */
