@@ -75,8 +75,9 @@ bool pb_is_set(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *me
 struct bytes pb_pack(const ProtobufCMessage *message, struct arena *arena);
 void pb_append(struct buffer *out, const ProtobufCMessage *message);
 
-/* An incremental pb_pack. The message must stay valid and unchanged meanwhile. A step encodes at most `budget` messages
- * and scalars (each 256 bytes count as one more), and returns true once the result is in the arena. */
+/* An incremental pb_pack. The message must stay valid and unchanged meanwhile. A step encodes about `budget` messages
+ * and fields (each 256 bytes count as one more), but never splits a list of scalars or strings. It returns true once
+ * the result is in the arena. */
 struct pb_packer;
 struct pb_packer *pb_packer_new(const ProtobufCMessage *message, struct arena *arena);
 bool pb_packer_step(struct pb_packer *packer, size_t budget);

@@ -1,17 +1,12 @@
-/* A protobuf encoder driven by protobuf-c's descriptors. protobuf-c's own encoder visits every field through a chain
- * of calls, twice per message and again for each level of nesting; a Raft request has forty fields, of which two are
- * set. Here one pass computes the length and a second writes backwards, so the length of a nested message is known
+/* Encodes protobuf messages, at once or in slices. protobuf-c encodes the values, and this file walks the nested
+ * messages. protobuf-c's own walk cannot pause, and it moves a message's bytes once for each level around it, so a
+ * deeply nested request would block the event loop. This walk writes backward: the length of a nested message is known
  * when its prefix is written. */
 #include "base/budget.h"
 #include "base/check.h"
 #include "base/containers/array.h"
 #include "base/pb/pb.h"
 #include <stdlib.h>
-
-enum { WIRE_VARINT = 0, WIRE_64 = 1, WIRE_BYTES = 2, WIRE_32 = 5 };
-
-static size_t message_size(const ProtobufCMessage *message);
-static uint8_t *message_write(const ProtobufCMessage *message, uint8_t *end);
 
 /* --- field presence ----------------------------------------------------------------------------------------------- */
 
@@ -40,15 +35,8 @@ static inline const void *member_of(const ProtobufCMessage *message, unsigned of
     return (const uint8_t *)message + offset;
 }
 
-/* A fast check for by far the most common case: an optional message field that is not set. */
-static inline bool is_absent(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message)
-{
-    return field->type == PROTOBUF_C_TYPE_MESSAGE && field->label != PROTOBUF_C_LABEL_REQUIRED &&
-           *(const void *const *)member_of(message, field->offset) == NULL;
-}
-
-/* Returns true if this non-repeated field is encoded, by protobuf-c's rules. */
-static inline bool is_set(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message)
+/* These are protobuf-c's rules. */
+bool pb_is_set(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message)
 {
     const void *member = member_of(message, field->offset);
     bool pointer = field->type == PROTOBUF_C_TYPE_MESSAGE || field->type == PROTOBUF_C_TYPE_STRING;
@@ -70,266 +58,33 @@ static inline bool is_set(const ProtobufCFieldDescriptor *field, const ProtobufC
     }
 }
 
-bool pb_is_set(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message)
+/* How many nested messages the field has. */
+static size_t nested_count(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message)
 {
-    return is_set(field, message);
-}
-
-/* --- length ------------------------------------------------------------------------------------------------------- */
-
-static uint64_t as_varint(ProtobufCType type, const void *member)
-{
-    switch (type) {
-    case PROTOBUF_C_TYPE_BOOL:
-        return *(const protobuf_c_boolean *)member != 0;
-    case PROTOBUF_C_TYPE_INT32:
-    case PROTOBUF_C_TYPE_ENUM:
-        return (uint64_t)(int64_t)(*(const int32_t *)member);
-    case PROTOBUF_C_TYPE_UINT32:
-        return *(const uint32_t *)member;
-    case PROTOBUF_C_TYPE_SINT32: {
-        int32_t n = *(const int32_t *)member;
-        return ((uint32_t)n << 1) ^ (uint32_t)(n >> 31);
-    }
-    case PROTOBUF_C_TYPE_SINT64: {
-        int64_t n = *(const int64_t *)member;
-        return ((uint64_t)n << 1) ^ (uint64_t)(n >> 63);
-    }
-    default:
-        return *(const uint64_t *)member;
-    }
-}
-
-static unsigned wire_type(ProtobufCType type)
-{
-    switch (type) {
-    case PROTOBUF_C_TYPE_STRING:
-    case PROTOBUF_C_TYPE_BYTES:
-    case PROTOBUF_C_TYPE_MESSAGE:
-        return WIRE_BYTES;
-    case PROTOBUF_C_TYPE_FIXED32:
-    case PROTOBUF_C_TYPE_SFIXED32:
-    case PROTOBUF_C_TYPE_FLOAT:
-        return WIRE_32;
-    case PROTOBUF_C_TYPE_FIXED64:
-    case PROTOBUF_C_TYPE_SFIXED64:
-    case PROTOBUF_C_TYPE_DOUBLE:
-        return WIRE_64;
-    default:
-        return WIRE_VARINT;
-    }
-}
-
-static size_t with_length(size_t len)
-{
-    return varint_size(len) + len;
-}
-
-/* The encoded size of a value, without its tag. */
-static size_t packed_size(ProtobufCType type, const void *member)
-{
-    switch (type) {
-    case PROTOBUF_C_TYPE_STRING: {
-        const char *text = *(const char *const *)member;
-        return with_length(text == NULL ? 0 : strlen(text));
-    }
-    case PROTOBUF_C_TYPE_BYTES:
-        return with_length(((const ProtobufCBinaryData *)member)->len);
-    case PROTOBUF_C_TYPE_MESSAGE: {
-        const ProtobufCMessage *nested = *(const ProtobufCMessage *const *)member;
-        return with_length(nested == NULL ? 0 : message_size(nested));
-    }
-    default:
-        break;
-    }
-    unsigned wire = wire_type(type);
-    return wire == WIRE_32 ? 4 : wire == WIRE_64 ? 8 : varint_size(as_varint(type, member));
-}
-
-struct repeated {
-    size_t count, step;
-    const uint8_t *elements;
-};
-
-static struct repeated repeated_of(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message)
-{
-    return (struct repeated){
-        .count = *(const size_t *)member_of(message, field->quantifier_offset),
-        .step = pb_value_size(field->type),
-        .elements = *(const uint8_t *const *)member_of(message, field->offset),
-    };
-}
-
-static inline size_t tag_size(const ProtobufCFieldDescriptor *field)
-{
-    return field->id < 16 ? 1 : varint_size((uint64_t)field->id << 3);
-}
-
-static size_t repeated_size(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message)
-{
-    struct repeated all = repeated_of(field, message);
-    size_t size = 0, tag = tag_size(field);
-    for (size_t i = 0; i < all.count; i++) {
-        size += packed_size(field->type, all.elements + i * all.step);
-    }
-    if (all.count == 0) {
+    if (field->type != PROTOBUF_C_TYPE_MESSAGE) {
         return 0;
     }
-    return field->flags & PROTOBUF_C_FIELD_FLAG_PACKED ? tag + with_length(size) : all.count * tag + size;
+    if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+        return *(const size_t *)member_of(message, field->quantifier_offset);
+    }
+    return *(const void *const *)member_of(message, field->offset) != NULL && pb_is_set(field, message);
 }
 
-static size_t message_size(const ProtobufCMessage *message)
+static const ProtobufCMessage *nested_at(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message,
+                                         size_t place)
 {
-    const ProtobufCMessageDescriptor *type = message->descriptor;
-    size_t size = 0;
-    for (unsigned i = 0; i < type->n_fields; i++) {
-        const ProtobufCFieldDescriptor *field = &type->fields[i];
-        if (is_absent(field, message)) {
-            continue;
-        }
-        if (field->label == PROTOBUF_C_LABEL_REPEATED) {
-            size += repeated_size(field, message);
-        } else if (is_set(field, message)) {
-            size += tag_size(field) + packed_size(field->type, member_of(message, field->offset));
-        }
-    }
-    for (unsigned i = 0; i < message->n_unknown_fields; i++) {
-        const ProtobufCMessageUnknownField *field = &message->unknown_fields[i];
-        size += varint_size((uint64_t)field->tag << 3) + field->len;
-    }
-    return size;
+    const void *pointer = *(const void *const *)member_of(message, field->offset);
+    return field->label == PROTOBUF_C_LABEL_REPEATED ? ((const ProtobufCMessage *const *)pointer)[place] : pointer;
 }
 
-/* --- writing backward: each function writes before `end` and returns the new start -------------------------------- */
+/* --- the walk ----------------------------------------------------------------------------------------------------- */
 
-static uint8_t *write_varint(uint64_t value, uint8_t *end)
-{
-    if (value < 128) {
-        *--end = (uint8_t)value;
-        return end;
-    }
-    end -= varint_size(value);
-    varint_put(end, value);
-    return end;
-}
-
-static uint8_t *write_bytes(const void *data, size_t len, uint8_t *end)
-{
-    if (len > 0) {
-        end -= len;
-        memcpy(end, data, len);
-    }
-    return end;
-}
-
-static uint8_t *write_tag(uint32_t id, unsigned wire, uint8_t *end)
-{
-    return write_varint((uint64_t)id << 3 | wire, end);
-}
-
-static uint8_t *value_write(ProtobufCType type, const void *member, uint8_t *end)
-{
-    uint8_t *begin = end;
-    switch (type) {
-    case PROTOBUF_C_TYPE_STRING: {
-        const char *text = *(const char *const *)member;
-        begin = write_bytes(text, text == NULL ? 0 : strlen(text), end);
-        return write_varint((uint64_t)(end - begin), begin);
-    }
-    case PROTOBUF_C_TYPE_BYTES: {
-        const ProtobufCBinaryData *bytes = member;
-        return write_varint(bytes->len, write_bytes(bytes->data, bytes->len, end));
-    }
-    case PROTOBUF_C_TYPE_MESSAGE: {
-        const ProtobufCMessage *nested = *(const ProtobufCMessage *const *)member;
-        begin = nested == NULL ? end : message_write(nested, end);
-        return write_varint((uint64_t)(end - begin), begin);
-    }
-    default:
-        break;
-    }
-    unsigned wire = wire_type(type);
-    if (wire == WIRE_VARINT) {
-        return write_varint(as_varint(type, member), end);
-    }
-    return write_bytes(member, wire == WIRE_32 ? 4 : 8, end); /* assumes a little-endian machine */
-}
-
-static uint8_t *repeated_write(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message, uint8_t *end)
-{
-    struct repeated all = repeated_of(field, message);
-    bool packed = (field->flags & PROTOBUF_C_FIELD_FLAG_PACKED) != 0;
-    uint8_t *at = end;
-    for (size_t i = all.count; i-- > 0;) {
-        at = value_write(field->type, all.elements + i * all.step, at);
-        at = packed ? at : write_tag(field->id, wire_type(field->type), at);
-    }
-    if (packed && all.count > 0) {
-        at = write_tag(field->id, WIRE_BYTES, write_varint((uint64_t)(end - at), at));
-    }
-    return at;
-}
-
-static uint8_t *message_write(const ProtobufCMessage *message, uint8_t *end)
-{
-    const ProtobufCMessageDescriptor *type = message->descriptor;
-    for (unsigned i = message->n_unknown_fields; i-- > 0;) {
-        const ProtobufCMessageUnknownField *field = &message->unknown_fields[i];
-        end = write_bytes(field->data, field->len, end);
-        end = write_tag(field->tag, field->wire_type, end);
-    }
-    for (unsigned i = type->n_fields; i-- > 0;) {
-        const ProtobufCFieldDescriptor *field = &type->fields[i];
-        if (is_absent(field, message)) {
-            continue;
-        }
-        if (field->label == PROTOBUF_C_LABEL_REPEATED) {
-            end = repeated_write(field, message, end);
-        } else if (is_set(field, message)) {
-            end = value_write(field->type, member_of(message, field->offset), end);
-            end = write_tag(field->id, wire_type(field->type), end);
-        }
-    }
-    return end;
-}
-
-/* --- public functions --------------------------------------------------------------------------------------------- */
-
-size_t pb_size(const ProtobufCMessage *message)
-{
-    return message_size(message);
-}
-
-void pb_write(const ProtobufCMessage *message, uint8_t *out, size_t size)
-{
-    uint8_t *begin = message_write(message, out + size);
-    CHECK(begin == out, "%s: %zu bytes became %td", message->descriptor->name, size, out + size - begin);
-}
-
-struct bytes pb_pack(const ProtobufCMessage *message, struct arena *arena)
-{
-    size_t size = message_size(message);
-    uint8_t *p = arena_alloc(arena, size);
-    pb_write(message, p, size);
-    return bytes_of(p, size);
-}
-
-void pb_append(struct buffer *out, const ProtobufCMessage *message)
-{
-    size_t size = message_size(message);
-    pb_write(message, buffer_reserve(out, size), size);
-    out->len += size;
-}
-
-/* --- in slices ---------------------------------------------------------------------------------------------------- */
-
-/* A message that is being written backward. The fields below index `field` remain to be written. Within a repeated
- * field, the elements below index `element` remain. */
+/* A message that is being written. The first `nested` messages of the field at index `field` remain to be written, and
+ * so do the fields below that index. */
 struct pack_frame {
     const ProtobufCMessage *message;
     unsigned field;
-    size_t element;
-    bool in_field;
+    size_t nested;
     size_t end; /* pb_packer.written when this message was entered */
 };
 
@@ -342,81 +97,54 @@ struct pb_packer {
     size_t written; /* bytes from the end */
     struct pack_frame *frames;
     size_t depth, capacity;
+    struct buffer copy; /* for pack_values */
     bool done;
 };
+
+/* Counts `len` more bytes. Returns their place, or NULL while counting. */
+static uint8_t *pack_room(struct pb_packer *p, size_t len)
+{
+    p->written += len;
+    if (p->out == NULL) {
+        return NULL;
+    }
+    CHECK(p->written <= p->size, "%s grew beyond %zu bytes", p->message->descriptor->name, p->size);
+    return p->out + p->size - p->written;
+}
+
+static void pack_varint(struct pb_packer *p, uint64_t value)
+{
+    uint8_t *at = pack_room(p, varint_size(value));
+    if (at != NULL) {
+        varint_put(at, value);
+    }
+}
+
+/* Encodes the fields from index `first` up to `end`. protobuf-c gets a shallow copy of the message, whose descriptor
+ * has only these. Unknown fields follow the last field. */
+static void pack_values(struct pb_packer *p, const ProtobufCMessage *message, unsigned first, unsigned end)
+{
+    ProtobufCMessageDescriptor type = *message->descriptor;
+    ProtobufCMessage *copy = memcpy(buffer_reserve(&p->copy, type.sizeof_message), message, type.sizeof_message);
+    if (end < type.n_fields) {
+        copy->n_unknown_fields = 0;
+    }
+    if (first > 0) { /* a type without fields has no array */
+        type.fields += first;
+    }
+    type.n_fields = end - first;
+    copy->descriptor = &type;
+    uint8_t *at = pack_room(p, protobuf_c_message_get_packed_size(copy));
+    if (at != NULL) {
+        protobuf_c_message_pack(copy, at);
+    }
+}
 
 static void pack_enter(struct pb_packer *p, const ProtobufCMessage *message)
 {
     ARRAY_MAKE_ROOM(p->frames, p->depth, p->capacity, 16);
     p->frames[p->depth++] =
         (struct pack_frame){.message = message, .field = message->descriptor->n_fields, .end = p->written};
-    for (unsigned i = message->n_unknown_fields; i-- > 0;) {
-        const ProtobufCMessageUnknownField *field = &message->unknown_fields[i];
-        p->written += varint_size((uint64_t)field->tag << 3) + field->len;
-        if (p->out != NULL) {
-            write_tag(field->tag, field->wire_type,
-                      write_bytes(field->data, field->len,
-                                  p->out + p->size - p->written + varint_size((uint64_t)field->tag << 3) + field->len));
-        }
-    }
-}
-
-static void pack_varint(struct pb_packer *p, uint64_t value)
-{
-    p->written += varint_size(value);
-    if (p->out != NULL) {
-        varint_put(p->out + p->size - p->written, value);
-    }
-}
-
-static void pack_tag(struct pb_packer *p, const ProtobufCFieldDescriptor *field)
-{
-    pack_varint(p, (uint64_t)field->id << 3 | wire_type(field->type));
-}
-
-/* Encodes a value other than a message, with its tag. */
-static void pack_value(struct pb_packer *p, const ProtobufCFieldDescriptor *field, const void *member)
-{
-    size_t size = packed_size(field->type, member);
-    if (p->out != NULL) {
-        value_write(field->type, member, p->out + p->size - p->written);
-    }
-    p->written += size;
-    pack_tag(p, field);
-}
-
-static void pack_packed(struct pb_packer *p, const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message)
-{
-    size_t size = repeated_size(field, message);
-    if (p->out != NULL) {
-        repeated_write(field, message, p->out + p->size - p->written);
-    }
-    p->written += size;
-}
-
-/* Encodes the last remaining element of a repeated field. Returns false if none remains. */
-static bool pack_element(struct pb_packer *p, struct pack_frame *f, const ProtobufCFieldDescriptor *field)
-{
-    struct repeated all = repeated_of(field, f->message);
-    if (!f->in_field) {
-        f->in_field = true;
-        f->element = all.count;
-        if (field->flags & PROTOBUF_C_FIELD_FLAG_PACKED) {
-            pack_packed(p, field, f->message);
-            f->element = 0;
-        }
-    }
-    if (f->element == 0) {
-        f->in_field = false;
-        return false;
-    }
-    const uint8_t *member = all.elements + --f->element * all.step;
-    if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
-        pack_enter(p, *(const ProtobufCMessage *const *)(const void *)member);
-    } else {
-        pack_value(p, field, member);
-    }
-    return true;
 }
 
 /* Writes the tag and length of a nested message, once its content is written. */
@@ -424,37 +152,71 @@ static void pack_leave(struct pb_packer *p)
 {
     size_t length = p->written - p->frames[--p->depth].end;
     if (p->depth > 0) {
-        struct pack_frame *f = &p->frames[p->depth - 1];
+        const struct pack_frame *f = &p->frames[p->depth - 1];
+        uint64_t id = f->message->descriptor->fields[f->field].id;
         pack_varint(p, length);
-        pack_tag(p, &f->message->descriptor->fields[f->in_field ? f->field - 1 : f->field]);
+        pack_varint(p, id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
     }
 }
 
-static void pack_next(struct pb_packer *p)
+/* Enters the next nested message, or encodes the fields up to it. Returns the number of those fields. */
+static size_t pack_next(struct pb_packer *p)
 {
     struct pack_frame *f = &p->frames[p->depth - 1];
-    if (f->field == 0) {
+    const ProtobufCFieldDescriptor *fields = f->message->descriptor->fields;
+    if (f->nested > 0) {
+        pack_enter(p, nested_at(&fields[f->field], f->message, --f->nested));
+        return 0;
+    }
+    unsigned first = f->field, end = f->field;
+    while (first > 0 && nested_count(&fields[first - 1], f->message) == 0) {
+        first--;
+    }
+    pack_values(p, f->message, first, end);
+    if (first == 0) {
         pack_leave(p);
-        return;
-    }
-    const ProtobufCFieldDescriptor *field = &f->message->descriptor->fields[f->field - 1];
-    if (!is_absent(field, f->message) && field->label == PROTOBUF_C_LABEL_REPEATED) {
-        if (!pack_element(p, f, field)) {
-            f->field--;
-        }
-        return;
-    }
-    f->field--;
-    if (is_absent(field, f->message) || !is_set(field, f->message)) {
-        return;
-    }
-    const void *member = member_of(f->message, field->offset);
-    if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
-        pack_enter(p, *(const ProtobufCMessage *const *)member);
     } else {
-        pack_value(p, field, member);
+        f->field = first - 1;
+        f->nested = nested_count(&fields[f->field], f->message);
     }
+    return end - first;
 }
+
+/* --- at once ------------------------------------------------------------------------------------------------------ */
+
+size_t pb_size(const ProtobufCMessage *message)
+{
+    return protobuf_c_message_get_packed_size(message);
+}
+
+void pb_write(const ProtobufCMessage *message, uint8_t *out, size_t size)
+{
+    struct pb_packer p = {.message = message, .out = out, .size = size};
+    pack_enter(&p, message);
+    while (p.depth > 0) {
+        pack_next(&p);
+    }
+    CHECK(p.written == size, "%s: %zu bytes became %zu", message->descriptor->name, size, p.written);
+    free(p.frames);
+    buffer_free(&p.copy);
+}
+
+struct bytes pb_pack(const ProtobufCMessage *message, struct arena *arena)
+{
+    size_t size = pb_size(message);
+    uint8_t *p = arena_alloc(arena, size);
+    pb_write(message, p, size);
+    return bytes_of(p, size);
+}
+
+void pb_append(struct buffer *out, const ProtobufCMessage *message)
+{
+    size_t size = pb_size(message);
+    pb_write(message, buffer_reserve(out, size), size);
+    out->len += size;
+}
+
+/* --- in slices ---------------------------------------------------------------------------------------------------- */
 
 struct pb_packer *pb_packer_new(const ProtobufCMessage *message, struct arena *arena)
 {
@@ -473,8 +235,7 @@ bool pb_packer_step(struct pb_packer *p, size_t budget)
     while (!p->done && budget > 0) {
         size_t before = p->written;
         bool writing = p->out != NULL;
-        pack_next(p);
-        size_t cost = 1;
+        size_t cost = 1 + pack_next(p);
         if (writing) {
             cost += (p->written - before) / BYTES_A_FIELD;
         }
@@ -505,6 +266,7 @@ void pb_packer_free(struct pb_packer *p)
 {
     if (p != NULL) {
         free(p->frames);
+        buffer_free(&p->copy);
         free(p);
     }
 }

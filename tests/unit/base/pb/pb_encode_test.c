@@ -181,6 +181,30 @@ static void test_unknown_fields_go_last(void **state)
     expect_same_in_slices(&put.base, packed);
 }
 
+static void test_deep_nesting_packs_to_the_bytes_of_protobuf_c(void **state)
+{
+    (void)state;
+    enum { DEPTH = 1000 };
+    static Etcdserverpb__TxnRequest txns[DEPTH];
+    static Etcdserverpb__RequestOp ops[DEPTH], *lists[DEPTH];
+    for (size_t i = 0; i < DEPTH; i++) {
+        etcdserverpb__txn_request__init(&txns[i]);
+        etcdserverpb__request_op__init(&ops[i]);
+        lists[i] = &ops[i];
+        txns[i].n_success = 1;
+        txns[i].success = &lists[i];
+        if (i > 0) {
+            ops[i - 1].request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
+            ops[i - 1].request_txn = &txns[i];
+        }
+    }
+    struct bytes packed = pb_pack(&txns[0].base, &arena);
+    uint8_t *expected = arena_alloc(&arena, packed.len);
+    assert_int_equal(protobuf_c_message_pack(&txns[0].base, expected), packed.len);
+    assert_memory_equal(packed.data, expected, packed.len);
+    expect_same_in_slices(&txns[0].base, packed);
+}
+
 /* Copying takes time, however few the fields are. */
 static void test_a_slice_of_packing_is_short_in_bytes_too(void **state)
 {
@@ -209,6 +233,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_random_messages_pack_to_the_bytes_of_protobuf_c),
         cmocka_unit_test(test_unknown_fields_go_last),
+        cmocka_unit_test(test_deep_nesting_packs_to_the_bytes_of_protobuf_c),
         cmocka_unit_test(test_a_slice_of_packing_is_short_in_bytes_too),
     };
     return cmocka_run_group_tests(tests, NULL, teardown);
