@@ -3,6 +3,7 @@
 #include "base/buffer_move.h"
 #include "base/error.h"
 #include "base/text/gotext.h"
+#include "base/text/hex.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -90,15 +91,6 @@ struct bytes text_percent_encode(struct bytes text, struct arena *arena)
         }
     }
     return bytes_of(out, n);
-}
-
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    c = (uint8_t)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 struct bytes text_percent_decode(struct bytes text, struct arena *arena)

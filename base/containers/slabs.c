@@ -74,10 +74,7 @@ static struct slabs_block *block_new(struct slabs *slabs)
 
 static void block_give_back(struct slabs *slabs, struct slabs_block *block)
 {
-    if (slabs->spare_count == slabs->spare_capacity) {
-        slabs->spare_capacity = slabs->spare_capacity * 2 + 64;
-        slabs->spare = mem_realloc(slabs->spare, slabs->spare_capacity * sizeof(struct slabs_block *));
-    }
+    ARRAY_MAKE_ROOM(slabs->spare, slabs->spare_count, slabs->spare_capacity, 64);
     slabs->spare[slabs->spare_count++] = block;
     slabs->blocks--;
     memory_give_back(block, SLABS_BLOCK);

@@ -2,6 +2,7 @@
 #include "base/text/json_scan.h"
 
 #include "base/error.h"
+#include "base/text/hex.h"
 
 struct scan {
     const uint8_t *at, *end;
@@ -58,11 +59,6 @@ static bool next_is(struct scan *s, uint8_t c)
 
 /* --- scalars ------------------------------------------------------------------------------------------------------ */
 
-static bool is_hex(uint8_t c)
-{
-    return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'f');
-}
-
 static bool escape(struct scan *s)
 {
     if (s->at == s->end || *s->at == 0 || strchr("\"\\/bfnrtu", *s->at) == NULL) {
@@ -72,7 +68,7 @@ static bool escape(struct scan *s)
         return true;
     }
     for (int i = 0; i < 4; i++, s->at++) {
-        if (s->at == s->end || !is_hex(*s->at)) {
+        if (s->at == s->end || hex_digit(*s->at) < 0) {
             return fail(s, "in \\u hexadecimal character escape");
         }
     }

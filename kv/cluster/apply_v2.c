@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/pb/pb.h"
+#include "base/text/hex.h"
 #include "kv/cluster/members_json.h"
 #include "kv/cluster/v2_keys.h"
 #include "kv/v2_request.pb-c.h"
@@ -31,15 +32,8 @@ static bool member_of(const char *path, uint64_t *id)
         return false;
     }
     path += sizeof MEMBERS - 1;
-    for (*id = 0; digits < 16; digits++, path++) {
-        unsigned c = (unsigned char)*path;
-        if (c >= '0' && c <= '9') {
-            *id = *id << 4 | (c - '0');
-        } else if ((c | 0x20) >= 'a' && (c | 0x20) <= 'f') {
-            *id = *id << 4 | ((c | 0x20) - 'a' + 10);
-        } else {
-            break;
-        }
+    for (*id = 0; digits < 16 && hex_digit((uint8_t)*path) >= 0; digits++, path++) {
+        *id = *id << 4 | (uint64_t)hex_digit((uint8_t)*path);
     }
     return digits > 0 && strcmp(path, ATTRIBUTES) == 0;
 }

@@ -1,6 +1,7 @@
 /* Finds the watchers of a key. Single keys are in a hash table. Ranges are in an interval tree (a treap ordered by
  * key and end), which finds all ranges that contain a key in O(log n + found). */
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "kv/watch/watch_impl.h"
 #include <stdlib.h>
 
@@ -164,10 +165,7 @@ struct watch_target *watch_index_target(struct watch_index *x, struct bytes key,
 
 static void push(struct watch_targets *out, struct watch_target *t)
 {
-    if (out->count == out->capacity) {
-        out->capacity = out->capacity == 0 ? 16 : out->capacity * 2;
-        out->at = mem_realloc(out->at, out->capacity * sizeof(struct watch_target *));
-    }
+    ARRAY_MAKE_ROOM(out->at, out->count, out->capacity, 16);
     out->at[out->count++] = t;
 }
 

@@ -1,6 +1,7 @@
 /* Parses HTTP/1.x headers and chunked bodies. */
 #include "base/net/http/http1_parse.h"
 #include "base/check.h"
+#include "base/text/hex.h"
 #include <strings.h>
 
 #define TRAILER_BYTES ((size_t)8 * 1024)
@@ -278,15 +279,6 @@ struct bytes http1_find_header(const struct http1_header *headers, size_t count,
 }
 
 /* --- escapes ------------------------------------------------------------------------------------------------------ */
-
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    c = (uint8_t)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 bool http1_unescape(struct bytes in, bool plus_is_space, struct arena *arena, struct bytes *out)
 {
