@@ -1,6 +1,7 @@
 /* Encodes and decodes raftpb.Message. */
 #include "raft/message.h"
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "base/error.h"
 #include "base/pb/wire.h"
 #include "raft/codec.h"
@@ -82,10 +83,7 @@ void raft_message_owner_free(struct raft_message_owner *o)
 
 static struct raft_entry *next_entry(struct raft_message_owner *o)
 {
-    if (o->count == o->capacity) {
-        o->capacity = o->capacity == 0 ? 4 : o->capacity * 2;
-        o->entries = mem_realloc(o->entries, o->capacity * sizeof *o->entries);
-    }
+    ARRAY_MAKE_ROOM(o->entries, o->count, o->capacity, 4);
     return &o->entries[o->count++];
 }
 

@@ -1,6 +1,7 @@
 /* The outgoing message queue. A message that depends on persisted state waits for that save; the rest leave with the
  * next update. Entries that are not in the log (forwarded proposals, read contexts) are copied into blocks until
  * then. */
+#include "base/containers/array.h"
 #include "base/law.h"
 #include "base/sanitizer.h"
 #include "raft/raft_impl.h"
@@ -17,10 +18,7 @@ static void init(struct raft *r, struct raft_message *m, enum raft_message_type 
 
 static struct raft_message *out_slot(struct raft *r)
 {
-    if (r->out_count == r->out_capacity) {
-        r->out_capacity = r->out_capacity * 2 + 16;
-        r->out = mem_realloc(r->out, r->out_capacity * sizeof *r->out);
-    }
+    ARRAY_MAKE_ROOM(r->out, r->out_count, r->out_capacity, 16);
     r->propose_bytes = 0;
     return &r->out[r->out_count++];
 }
@@ -34,10 +32,7 @@ struct raft_message *raft_message_now(struct raft *r, enum raft_message_type typ
 
 struct raft_message *raft_message_durable(struct raft *r, enum raft_message_type type, uint64_t to)
 {
-    if (r->held_count == r->held_capacity) {
-        r->held_capacity = r->held_capacity * 2 + 16;
-        r->held = mem_realloc(r->held, r->held_capacity * sizeof *r->held);
-    }
+    ARRAY_MAKE_ROOM(r->held, r->held_count, r->held_capacity, 16);
     struct held_message *held = &r->held[r->held_count++];
     held->sequence = 0;
     init(r, &held->message, type, to);

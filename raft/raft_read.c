@@ -4,6 +4,7 @@
  * forwards reads to the leader. */
 #include "base/canary.h"
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "base/error.h"
 #include "raft/raft_impl.h"
 #include <stdlib.h>
@@ -49,10 +50,7 @@ static void drop_all(struct raft *r, struct read_queue *q)
 
 void raft_read_answer(struct raft *r, uint64_t context, uint64_t index, int error)
 {
-    if (r->read_count == r->read_capacity) {
-        r->read_capacity = r->read_capacity * 2 + 16;
-        r->reads = mem_realloc(r->reads, r->read_capacity * sizeof *r->reads);
-    }
+    ARRAY_MAKE_ROOM(r->reads, r->read_count, r->read_capacity, 16);
     r->reads[r->read_count++] = (struct raft_read){.context = context, .index = index, .error = error};
 }
 

@@ -1,6 +1,7 @@
 /* Raft snapshots: the leader requests that one be sent, and the follower replaces its log with it (Raft thesis 5;
  * raft.md "Snapshots"). The data is transferred and installed elsewhere; here a snapshot is only a log position. */
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "raft/raft_impl.h"
 
 /* A snapshot is expensive, so it is sent only to a member that responded within the last election timeout. */
@@ -9,10 +10,7 @@ void raft_want_snapshot(struct raft *r, struct member *m)
     if (r->now_ms >= m->heard_ms + r->election_ms) {
         return;
     }
-    if (r->snapshot_count == r->snapshot_capacity) {
-        r->snapshot_capacity = r->snapshot_capacity * 2 + 4;
-        r->snapshots = mem_realloc(r->snapshots, r->snapshot_capacity * sizeof *r->snapshots);
-    }
+    ARRAY_MAKE_ROOM(r->snapshots, r->snapshot_count, r->snapshot_capacity, 4);
     r->snapshots[r->snapshot_count++] = (struct raft_message){
         .type = RAFT_MSG_SNAPSHOT,
         .to = m->progress.id,

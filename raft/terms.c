@@ -1,6 +1,7 @@
 /* Run-length storage of the terms of log entries. */
 #include "raft/terms.h"
 #include "base/bytes.h"
+#include "base/containers/array.h"
 #include <stdlib.h>
 
 void terms_add(struct terms *t, uint64_t index, uint64_t term)
@@ -8,10 +9,7 @@ void terms_add(struct terms *t, uint64_t index, uint64_t term)
     if (t->count > 0 && t->runs[t->count - 1].term == term) {
         return;
     }
-    if (t->count == t->capacity) {
-        t->capacity = t->capacity * 2 + 16;
-        t->runs = mem_realloc(t->runs, t->capacity * sizeof *t->runs);
-    }
+    ARRAY_MAKE_ROOM(t->runs, t->count, t->capacity, 16);
     t->runs[t->count++] = (struct terms_run){.index = index, .term = term};
 }
 

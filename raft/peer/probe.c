@@ -44,7 +44,7 @@ static void disconnect(struct peer *peer)
 {
     for (unsigned i = 0; i < STREAM_KINDS; i++) {
         stream_out_close(&peer->out[i]);
-        stream_in_restart(&peer->in[i], "the members have different histories");
+        stream_in_restart(&peer->in[i], "the members have different cluster histories");
     }
     snapshot_out_close(peer->transport, peer);
     peer_unreachable(peer);

@@ -173,7 +173,7 @@ static void on_body_end(struct http1_request *request)
         return;
     }
     if (fence_conflicts(in->transport, request)) { /* this member may have learned its history during the transfer */
-        not_saved(in, "the members have different histories");
+        not_saved(in, "the members have different cluster histories");
         config->events->snapshot_abort(config->owner, &in->snapshot);
         return;
     }

@@ -2,6 +2,7 @@
  * and wherever an entry replaces an earlier one or follows superseded ones. Finding an entry takes one search and at
  * most 64 KiB of reading. */
 #include "base/canary.h"
+#include "base/containers/array.h"
 #include "raft/wal/wal_impl.h"
 #include <stdlib.h>
 
@@ -31,10 +32,7 @@ static void cut(struct wal_catalog *c, uint64_t index)
 
 static void add_mark(struct wal_catalog *c, const struct wal_mark *at)
 {
-    if (c->mark_count == c->mark_capacity) {
-        c->mark_capacity = c->mark_capacity * 2 + 64;
-        c->marks = mem_realloc(c->marks, c->mark_capacity * sizeof *c->marks);
-    }
+    ARRAY_MAKE_ROOM(c->marks, c->mark_count, c->mark_capacity, 64);
     c->marks[c->mark_count++] = *at;
 }
 

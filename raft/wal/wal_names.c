@@ -1,4 +1,5 @@
 /* Formats, parses and lists the names of WAL segments, and translates file system errors. */
+#include "base/containers/array.h"
 #include "base/error.h"
 #include "base/os/read_error.h"
 #include "raft/wal/wal_impl.h"
@@ -47,10 +48,7 @@ static void collect(void *arg, const char *text)
     if (!wal_name_parse(text, &name)) {
         return;
     }
-    if (list->count == list->capacity) {
-        list->capacity = list->capacity * 2 + 8;
-        list->names = mem_realloc(list->names, list->capacity * sizeof *list->names);
-    }
+    ARRAY_MAKE_ROOM(list->names, list->count, list->capacity, 8);
     list->names[list->count++] = name;
 }
 

@@ -1,5 +1,6 @@
 /* Reads entries back from the WAL while the writer continues. The catalog, under its lock, gives the position of
  * each run of entries. The segment is read through a separate descriptor, which is kept for consecutive runs. */
+#include "base/containers/array.h"
 #include "base/error.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>
@@ -144,10 +145,7 @@ static int collect(void *arg, const struct raft_entry *e)
     if (c->count > 0 && c->bytes + raft_entry_bytes(e) > c->max_bytes) {
         return ENOUGH;
     }
-    if (c->count == c->capacity) {
-        c->capacity = c->capacity * 2 + 16;
-        c->entries = mem_realloc(c->entries, c->capacity * sizeof *c->entries);
-    }
+    ARRAY_MAKE_ROOM(c->entries, c->count, c->capacity, 16);
     c->entries[c->count] = *e;
     if (e->data != NULL) {
         shared_ref(e->data);

@@ -1,8 +1,8 @@
 /* Replaces a WAL with one that begins at a later checkpoint (wal.md "Salvage and rebase"). The new log is a single
  * segment with the next sequence number. Renaming it into place is the commit point: it has the newest checkpoint, so
  * wal_open reads no earlier segment from then on. */
-#include "base/check.h"
 #include "base/error.h"
+#include "base/law.h"
 #include "raft/wal/wal_impl.h"
 #include "raft/wal/wal_salvage.h"
 #include <errno.h>
@@ -169,8 +169,8 @@ static int move_segment(const struct wal *w, struct wal_name name, const char *d
 {
     char text[WAL_NAME_BYTES];
     wal_name_format(text, name);
-    char *from = wal_path(w, name), *to = dir == NULL ? NULL : mem_printf("%s/%s", dir, text);
-    int error = dir == NULL ? w->fs->unlink(w->fs, from) : w->fs->rename(w->fs, from, to);
+    char *from = wal_path(w, name), *to = mem_printf("%s/%s", dir, text);
+    int error = w->fs->rename(w->fs, from, to);
     free(from);
     free(to);
     return error;
@@ -186,9 +186,7 @@ static int move_old_segments(struct wal *w, const char *dir, char **reason)
         error = move_segment(w, names[i], dir);
     }
     free(names);
-    if (error == 0 && dir != NULL) {
-        error = w->fs->sync_dir(w->fs, dir);
-    }
+    error = error != 0 ? error : w->fs->sync_dir(w->fs, dir);
     error = error != 0 ? error : w->fs->sync_dir(w->fs, w->dir);
     return error == 0 ? 0 : system_fault(reason, "move the old segments out of", w->dir, error);
 }
@@ -198,6 +196,7 @@ static int move_old_segments(struct wal *w, const char *dir, char **reason)
 static int rebase_log(struct wal *w, const struct wal_rebase *rebase, char **reason)
 {
     const struct raft_position at = rebase->at;
+    CHECK_LAW(8, rebase->damaged_dir != NULL, "the old segments are set aside");
     uint64_t term = at.index > w->end.index ? 0 : wal_term(w, at.index);
     if (at.index + 1 < wal_first_index(w)) {
         return wal_fail(reason, ERR_INVALID, "%s: entry %" PRIu64 " is missing", w->dir, at.index + 1);
@@ -206,7 +205,7 @@ static int rebase_log(struct wal *w, const struct wal_rebase *rebase, char **rea
         return wal_fail(reason, ERR_INVALID, "%s: entry %" PRIu64 " has term %" PRIu64 ", not %" PRIu64, w->dir,
                         at.index, term, at.term);
     }
-    int error = rebase->damaged_dir == NULL ? 0 : make_damaged_dir(w->fs, rebase->damaged_dir, reason);
+    int error = make_damaged_dir(w->fs, rebase->damaged_dir, reason);
     error = error != 0 ? error : replace(w, rebase, reason);
     return error != 0 ? error : move_old_segments(w, rebase->damaged_dir, reason);
 }

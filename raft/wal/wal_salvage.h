@@ -51,7 +51,7 @@ struct wal_rebase {
     const struct raft_conf_state *conf; /* the membership there; may be NULL for index 0 */
     bool drop_entries;                  /* the log has another term at `at`, so the entries after it are void */
     /* The old segments move into this directory, which must be on the same file system. It is created if necessary,
-     * and so is its parent. NULL: they are removed. */
+     * and so is its parent. */
     const char *damaged_dir;
 };
 

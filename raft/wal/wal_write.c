@@ -5,6 +5,7 @@
  * Space is allocated before anything is added. So wal_save detects a full disk, where nothing has changed and the
  * caller can retry, and a write never fails halfway for lack of space. */
 #include "base/check.h"
+#include "base/containers/array.h"
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/failpoint.h"
@@ -27,10 +28,7 @@ enum {
 
 static void add_part(struct wal *w, struct wal_part part)
 {
-    if (w->part_count == w->part_capacity) {
-        w->part_capacity = w->part_capacity * 2 + 16;
-        w->parts = mem_realloc(w->parts, w->part_capacity * sizeof *w->parts);
-    }
+    ARRAY_MAKE_ROOM(w->parts, w->part_count, w->part_capacity, 16);
     w->parts[w->part_count++] = part;
 }
 

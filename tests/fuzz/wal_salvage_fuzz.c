@@ -92,6 +92,7 @@ static void rebase_and_open(const struct wal_config *config, struct wal_salvage 
     struct wal_contents c;
     const struct raft_conf_state conf = {0};
     const struct wal_rebase rebase = {.at = {s->first_index - 1, wal_salvage_term(s, s->first_index - 1)},
+                                      .damaged_dir = "damaged/now",
                                       .conf = &conf};
     char *reason = NULL;
     CHECK(wal_rebase(s, &rebase, &reason) == 0, "%s", reason);

@@ -306,7 +306,9 @@ static void test_a_damaged_end_is_not_rebased(void **state)
         }
         assert_int_equal(wal_salvage(&c.config, &s, NULL), 0);
         assert_false(s.end_intact);
-        assert_int_equal(wal_rebase(&s, &(struct wal_rebase){.at = position(LAST), .conf = &conf}, NULL), ERR_INVALID);
+        assert_int_equal(
+            wal_rebase(&s, &(struct wal_rebase){.at = position(LAST), .conf = &conf, .damaged_dir = DAMAGED_DIR}, NULL),
+            ERR_INVALID);
         wal_salvage_free(&s);
         copy_free(&c);
     }
@@ -392,7 +394,7 @@ static void test_rebase_at_a_snapshot_of_a_later_term(void **state)
 {
     struct wal_fixture *f = *state;
     struct wal_salvage s;
-    struct wal_rebase rebase = {.at = {LAST - 1, 5}, .conf = &conf};
+    struct wal_rebase rebase = {.at = {LAST - 1, 5}, .conf = &conf, .damaged_dir = DAMAGED_DIR};
     assert_int_equal(wal_salvage(&f->config, &s, NULL), 0);
     assert_null(s.damage);
     assert_int_equal(s.snapshot.index, CHECKPOINT);
@@ -459,8 +461,9 @@ static void test_an_open_log_goes_on_after_a_rebase(void **state)
     char *path = wal_path(f->w, f->w->segments[0].name);
     memory_fs_unreadable(f->m, path, 1024, SECTOR);
     free(path);
-    assert_int_equal(wal_rebase_open(f->w, &(struct wal_rebase){.at = position(1), .conf = &conf}, NULL),
-                     ERR_CORRUPT_DATA);
+    assert_int_equal(
+        wal_rebase_open(f->w, &(struct wal_rebase){.at = position(1), .conf = &conf, .damaged_dir = DAMAGED_DIR}, NULL),
+        ERR_CORRUPT_DATA);
     assert_int_equal(wal_rebase_open(f->w, &rebase, NULL), 0);
     assert_int_equal(wal_first_index(f->w), LAST - 1);
     assert_int_equal(files_ending(f->m, DAMAGED_DIR, ".wal"), SEGMENTS);

@@ -65,7 +65,9 @@ static int64_t after_a_rebase(struct wal_fixture *f, uint64_t index)
     wal_fixture_abandon(f);
     assert_int_equal(wal_salvage(&f->config, &salvage, NULL), 0);
     assert_int_equal(salvage.write_ms, WRITE_MS);
-    assert_int_equal(wal_rebase(&salvage, &(struct wal_rebase){.at = {index, 1}, .conf = &conf}, NULL), 0);
+    assert_int_equal(
+        wal_rebase(&salvage, &(struct wal_rebase){.at = {index, 1}, .conf = &conf, .damaged_dir = "damaged/now"}, NULL),
+        0);
     wal_salvage_free(&salvage);
     assert_int_equal(wal_fixture_reopen(f), 0);
     return wal_write_time(f->w);
