@@ -27,11 +27,6 @@ enum frame_result {
 /* Consumes the next message, or as much of it as *in holds. After an error result, the reader must not be used. */
 enum frame_result frame_read(struct frame_reader *reader, struct bytes *in, struct bytes *message, bool *compressed);
 
-/* Returns true if the reader is in the middle of a message. */
-static inline bool frame_partial(const struct frame_reader *reader)
-{
-    return reader->head_len > 0 || reader->in_message;
-}
 /* The number of payload bytes that the reader has buffered. */
 static inline size_t frame_buffered(const struct frame_reader *reader)
 {

@@ -30,9 +30,7 @@ int raft_conf_state_decode(struct bytes in, struct raft_conf_state *conf);
 void raft_conf_change_encode(struct buffer *out, const struct raft_conf_change *change);
 int raft_conf_change_decode(struct bytes in, struct raft_conf_change *change);
 
-/* raftpb.ConfChangeV2. Encoding omits transition if it is 0 and context if it is NULL, and always writes each change's
- * type and node_id. Decoding refuses more than RAFT_CHANGES_MAX changes. An empty message is an empty change. */
-void raft_conf_change_v2_encode(struct buffer *out, const struct raft_conf_change_v2 *change);
+/* raftpb.ConfChangeV2. Refuses more than RAFT_CHANGES_MAX changes. An empty message is an empty change. */
 int raft_conf_change_v2_decode(struct bytes in, struct raft_conf_change_v2 *change);
 
 #endif

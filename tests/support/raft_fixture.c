@@ -1,6 +1,6 @@
 #include "tests/support/raft_fixture.h"
 #include "base/check.h"
-#include "raft/codec.h"
+#include "tests/support/conf_change_v2.h"
 #include "tests/support/raft_fixture_impl.h"
 #include <inttypes.h>
 #include <stdlib.h>

@@ -28,7 +28,7 @@ static void read_in_chunks(struct bytes stream, size_t step, struct buffer *tran
         }
         assert_int_equal(in.len, 0);
     }
-    assert_false(frame_partial(&reader));
+    assert_false(reader.head_len > 0 || reader.in_message);
     frame_free(&reader);
 }
 

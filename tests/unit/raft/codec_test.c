@@ -1,5 +1,5 @@
 #include "base/error.h"
-#include "raft/codec.h"
+#include "tests/support/conf_change_v2.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
