@@ -20,6 +20,7 @@ void member_stop(struct member *m)
     m->machine.last_exit = EXIT_NONE;
     m->machine.verdict = (struct machine_verdict){0};
     m->stopped = true;
+    ledger_record_stop(m);
 }
 
 void trial_stop_all(struct trial *t)

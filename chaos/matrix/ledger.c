@@ -117,6 +117,23 @@ void ledger_record_purge(struct member *m)
     }
 }
 
+/* The same limit in the other order: the others have purged a write, and then the member that still has it is stopped. */
+void ledger_record_stop(struct member *m)
+{
+    struct trial *t = m->trial;
+    struct write_set purged = {0};
+    if (!member_is_in(m, unusable_slots(t))) {
+        return;
+    }
+    each_member(other, t)
+    {
+        if (other->cannot_rebuild) {
+            purged = write_set_or(purged, other->purged);
+        }
+    }
+    ledger_excuse(t, COUNT_LIMIT_PURGED, missing_from(t, trial_slots(t) & ~unusable_slots(t), purged));
+}
+
 /* --- checks ------------------------------------------------------------------------------------------------------- */
 
 void ledger_check(struct trial *t, unsigned slots)

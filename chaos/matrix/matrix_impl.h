@@ -345,6 +345,7 @@ void ledger_permit(struct trial *t, struct write_set writes);
 void ledger_permit_all_but(struct trial *t, struct write_set kept); /* of those that were sent so far */
 void ledger_permit_only_copies(struct member *m);
 void ledger_excuse(struct trial *t, enum matrix_count limit, struct write_set writes);
+void ledger_record_stop(struct member *m);
 void ledger_record_purge(struct member *m);         /* after each turn */
 void ledger_check(struct trial *t, unsigned slots); /* the members in `slots` have all that is owed */
 
