@@ -3,7 +3,7 @@
 
 #ifdef KEDGE_CANARIES
 #include <ctype.h>
-#include <stddef.h>
+#include <stdlib.h>
 
 enum canary canary_planted;
 bool canary_trips_laws;
@@ -13,7 +13,7 @@ const char *canary_name(enum canary canary)
     static char name[64];
     static const char *const names[] = {
 #define CANARY_STRING(name, text) #name,
-        "NONE", CANARIES(CANARY_STRING)
+        "NONE", CANARIES(CANARY_STRING) "NONE", SOAK_CANARIES(CANARY_STRING)
 #undef CANARY_STRING
     };
     const char *from = names[canary];
@@ -23,5 +23,12 @@ const char *canary_name(enum canary canary)
     }
     name[i] = '\0';
     return name;
+}
+
+void canary_leak(unsigned bytes)
+{
+    static void *volatile last; /* keeps the compiler from dropping the allocation */
+    last = malloc(bytes);
+    (void)last;
 }
 #endif

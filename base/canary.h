@@ -62,10 +62,13 @@
     X(CLOCK_DECIDES, "one member's wrong clock keeps the others from joining a restore")                               \
     X(ANY_LEARNER_DROPS_WRITES, "a member gives up its writes for a learner that was added before them")
 
+/* Only the soak test finds these, so they come after CANARY_COUNT. */
+#define SOAK_CANARIES(X) X(BACKUP_LEAKS, "each backup leaks 1 KB")
+
 #ifdef KEDGE_CANARIES
 
 #define CANARY_NUMBER(name, text) CANARY_##name,
-enum canary { CANARY_NONE, CANARIES(CANARY_NUMBER) CANARY_COUNT };
+enum canary { CANARY_NONE, CANARIES(CANARY_NUMBER) CANARY_COUNT, SOAK_CANARIES(CANARY_NUMBER) CANARY_END };
 #undef CANARY_NUMBER
 
 /* This canary and those after it concern repairs. The simulator finds them in damage mode. */
@@ -80,6 +83,8 @@ enum canary { CANARY_NONE, CANARIES(CANARY_NUMBER) CANARY_COUNT };
 extern enum canary canary_planted;
 const char *canary_name(enum canary canary); /* "answer-before-sync" */
 #define CANARY(name) (canary_planted == CANARY_##name)
+void canary_leak(unsigned bytes);
+#define CANARY_LEAK(name, bytes) (CANARY(name) ? canary_leak(bytes) : (void)0)
 /* The simulator's checkers must find a bug on their own, so CHECK_LAW ignores it unless `--laws` is given. */
 extern bool canary_trips_laws;
 #define CANARY_HIDES_LAWS (canary_planted != CANARY_NONE && !canary_trips_laws)
@@ -87,6 +92,7 @@ extern bool canary_trips_laws;
 #else
 
 #define CANARY(name) false
+#define CANARY_LEAK(name, bytes) ((void)0)
 #define CANARY_HIDES_LAWS false
 
 #endif

@@ -307,6 +307,7 @@ static void committed(struct backup_job *job)
     CHECK(run->phase == PHASE_COMMIT && !run->writer.begun, "retention needs a committed backup");
     note_success(run);
     run->agent->stats.successes++;
+    CANARY_LEAK(BACKUP_LEAKS, 1000);
     log_info("took a backup", log_str("name", manifest->name), log_int("revision", manifest->revision),
              log_uint("size", manifest->size), log_uint("stored-size", manifest->stored_size),
              log_uint("hash", manifest->hash), log_duration("took", manifest->duration_ms * 1000000),

@@ -9,7 +9,7 @@
 __attribute__((constructor)) static void plant(void)
 {
     const char *wanted = getenv("CANARY");
-    for (int i = 1; wanted != NULL && i < CANARY_COUNT; i++) {
+    for (int i = 1; wanted != NULL && i < CANARY_END; i++) {
         if (strcmp(canary_name((enum canary)i), wanted) == 0) {
             canary_planted = (enum canary)i;
             return;
