@@ -92,6 +92,12 @@ static void raise_own(struct core *core)
 
 /* --- the quota ---------------------------------------------------------------------------------------------------- */
 
+/* Until the backend is verified, its size is an estimate, which neither raises nor clears an alarm. */
+static bool knows_size(const struct core *core)
+{
+    return !backend_stats(kv_backend(core->kv)).data_estimated;
+}
+
 static bool near_quota(const struct kv_stats *stats)
 {
     return stats->enforced_bytes != 0 && stats->size_bytes >= stats->enforced_bytes / PARTS * (PARTS - 1);
@@ -236,8 +242,8 @@ static void clear_left_over(struct core *core)
 
 static void check_quota(struct core *core)
 {
-    if (core->alarm.over_quota && backend_stats(kv_backend(core->kv)).data_estimated) {
-        return; /* a low estimate must not clear the alarm */
+    if (!knows_size(core)) {
+        return;
     }
     struct kv_stats stats = kv_stats(core->kv);
     if (!near_quota(&stats)) {
@@ -254,7 +260,7 @@ static void check_quota(struct core *core)
 static void shrink_if_useful(struct core *core)
 {
     struct kv_stats stats = kv_stats(core->kv);
-    if (should_shrink(&stats)) {
+    if (should_shrink(&stats) && knows_size(core)) {
         shrink(core);
     }
 }
@@ -268,7 +274,7 @@ void alarm_slice(struct core *core, bool disk_lacks)
         check_quota(core);
         core->alarm.raise_waits = disk_lacks || core->alarm.over_quota;
     }
-    if (kv_alarm(core->kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
+    if (kv_alarm(core->kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE) && knows_size(core)) {
         check_quota(core);
         clear_left_over(core);
     }

@@ -24,8 +24,10 @@ uint64_t restart_download_bytes(uint64_t snapshot_bytes, uint64_t wal_segment_by
 
 static uint64_t needed_bytes(const struct restart_facts *facts)
 {
-    return facts->peers > 0 ? restart_download_bytes(facts->database_bytes, facts->host.wal_segment_bytes)
-                            : rebuild_bytes(facts->database_bytes, facts->host.wal_segment_bytes);
+    if (facts->peers > 0) {
+        return facts->padding_bytes + restart_download_bytes(facts->database_bytes, facts->host.wal_segment_bytes);
+    }
+    return facts->padding_bytes + rebuild_bytes(facts->database_bytes, facts->host.wal_segment_bytes);
 }
 
 enum restart_decision restart_decide(const struct restart_facts *facts)
@@ -179,8 +181,13 @@ static struct restart_facts gather_facts(const struct core *core)
 {
     const struct restart *restart = core->restart;
     const uint64_t self = core->config.member_id;
+    const struct backend_stats backend = backend_stats(kv_backend(core->kv));
+    /* The store thread may change one size between the two readings. */
+    const uint64_t padding =
+        backend.size_in_use_bytes > backend.data_bytes ? backend.size_in_use_bytes - backend.data_bytes : 0;
     struct restart_facts facts = {.host = restart->resources(restart->arg),
-                                  .database_bytes = backend_stats(kv_backend(core->kv)).size_in_use_bytes,
+                                  .database_bytes = backend.data_bytes,
+                                  .padding_bytes = padding,
                                   .wal_complete = core_checkpoint_index(core) == 0};
     facts.host.allowed &= repair_enabled(core);
     size_t count;

@@ -24,7 +24,8 @@ struct restart_resources {
 
 struct restart_facts {
     struct restart_resources host;
-    uint64_t database_bytes; /* in use */
+    uint64_t database_bytes; /* in use, without padding: about the size of its snapshot */
+    uint64_t padding_bytes;  /* a new database has as much */
     bool wal_complete;       /* the WAL has every entry */
     bool is_voter;
     unsigned peers, sources; /* the numbers of other members, and of those that would send a snapshot */

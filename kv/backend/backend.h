@@ -60,7 +60,7 @@ struct backend_stats {
     uint64_t limit_bytes;       /* above this size, only deletes may be admitted; 0 = the disk is the limit */
     uint64_t largest_bytes;     /* the largest commit since the open; LMDB keeps that much memory */
     uint64_t data_bytes;        /* size_in_use_bytes less the padding: the unused parts of table `key`'s pages */
-    bool data_estimated;        /* the file is not verified yet, so data_bytes is a low estimate */
+    bool data_estimated;        /* the file is not verified yet, so data_bytes is an estimate, too low or too high */
 };
 
 struct backend;

@@ -61,11 +61,15 @@ bool storage_quota_admits(struct backend_stats backend, int64_t configured, uint
         return true;
     }
     const uint64_t margin = larger(usage.quota_bytes / MARGIN_PARTS, LEAST_MARGIN_BYTES);
+    const bool file_fits = backend.limit_bytes == 0 || backend.size_bytes + cost < backend.limit_bytes + margin;
+    /* An estimate refuses nothing. No batch is committed until the count is known, so backpressure bounds the excess. */
+    if (backend.data_estimated) {
+        return file_fits;
+    }
     const uint64_t free_bytes = excess(backend.size_bytes, backend.size_in_use_bytes);
     const uint64_t needed = usage.size_in_use_bytes + cost;
     /* dbSize is lower if the pages are less than half full. It starts the defragmentation, so no refusal precedes it. */
     const bool free_pages_fit =
         needed + free_bytes / 2 < usage.quota_bytes + margin || usage.size_bytes + cost < usage.quota_bytes + margin;
-    const bool file_fits = backend.limit_bytes == 0 || backend.size_bytes + cost < backend.limit_bytes + margin;
     return needed < usage.quota_bytes && free_pages_fit && file_fits;
 }

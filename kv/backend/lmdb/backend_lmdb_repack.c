@@ -1,11 +1,11 @@
 /* Repacking. Compaction deletes records all over table `key`, but LMDB merges two leaves only when one is less than a
  * quarter full. So a backend that loses three quarters of its records can keep all of its leaves.
  *
- * One slice reads leaves from the cursor on, and looks for runs of adjacent leaves under half full that would fit into
- * fewer pages. It copies the records of each run, except those of its first leaf. One transaction then deletes these
- * records and puts them again in order. They are appended to the run's first leaf, which LMDB splits so that the old
- * leaf stays full. The emptied leaves become free pages. Records move with their stored checksums, so corruption stays
- * detectable. A leaf with an overflow value is skipped, because moving that record would rewrite its overflow pages. */
+ * One slice reads leaves from the cursor on, and looks for runs of adjacent leaves that are less than half full on
+ * average, and would fit into fewer pages. It copies the records of each run, except those of its first leaf. One
+ * transaction then deletes these records and puts them again, after those of the first leaf. The emptied leaves become
+ * free pages. Records move with their stored checksums, so corruption stays detectable. A leaf with an overflow value is
+ * skipped, because moving that record would rewrite its overflow pages. */
 #include "base/check.h"
 #include "base/containers/array.h"
 #include "base/error.h"
@@ -24,9 +24,10 @@ struct moved {
     size_t at;
     uint16_t key_len;
     uint32_t value_len;
+    bool later; /* it is put in the second pass: see plan_order */
 };
 
-/* A run of adjacent leaves that are less than half full. */
+/* A run of adjacent leaves that are less than half full on average. */
 struct run {
     size_t leaves;
     size_t used;         /* bytes of all its leaves' nodes and slots */
@@ -71,11 +72,47 @@ static void forget_rows(struct slice *s, size_t moved, size_t bytes)
     s->rows.len = bytes;
 }
 
+static size_t node_bytes(size_t key_len, size_t value_len)
+{
+    return ((NODE_HEAD + key_len + value_len + 1) & ~(size_t)1) + SLOT;
+}
+
+static size_t bytes_of_row(const struct slice *s, size_t i)
+{
+    return node_bytes(s->moved[i].key_len, s->moved[i].value_len);
+}
+
+/* Returns how many leaves the run's records will take.
+ *
+ * When a put overflows a leaf, LMDB moves that leaf's last record to the new leaf too. Where only two records fit into
+ * a leaf, each leaf would keep one. So the record that fills a leaf is put later, into the space that the split leaves. */
+static size_t plan_order(struct slice *s)
+{
+    const size_t capacity = capacity_of(s->l);
+    size_t leaves = 1, used = 0;
+    for (size_t i = s->run.first_moved; i < s->count; i++) {
+        const size_t own = bytes_of_row(s, i);
+        if (used + own > capacity) {
+            leaves++;
+            used = bytes_of_row(s, i - 1) + own;
+            continue;
+        }
+        if (i >= s->run.second_moved && i + 2 < s->count) {
+            const size_t with_next = used + bytes_of_row(s, i + 1);
+            s->moved[i].later =
+                with_next <= capacity && with_next + own > capacity && with_next + bytes_of_row(s, i + 2) > capacity;
+        }
+        leaves += s->moved[i].later;
+        used = s->moved[i].later ? 0 : used + own;
+    }
+    return leaves;
+}
+
 /* Ends the run. If merging it saves a page, keeps the records of all but its first leaf for moving. */
 static void run_end(struct slice *s)
 {
     struct run *r = &s->run;
-    if (r->leaves >= 2 && r->used <= (r->leaves - 1) * capacity_of(s->l) / 10 * 9) {
+    if (r->leaves >= 2 && r->used <= (r->leaves - 1) * capacity_of(s->l) / 10 * 9 && plan_order(s) < r->leaves) {
         CHECK(r->first_moved <= r->second_moved && r->second_moved <= s->count, "a run of leaves has lost records");
         size_t tail = s->count - r->second_moved;
         memmove(s->moved + r->first_moved, s->moved + r->second_moved, tail * sizeof *s->moved);
@@ -86,20 +123,20 @@ static void run_end(struct slice *s)
     *r = (struct run){0};
 }
 
-/* Adds the leaf that was just read to the run, or ends the run if the leaf cannot be merged. */
+/* Adds the leaf that was just read to the run, or ends the run if the leaf is too full. */
 static void leaf_end(struct slice *s)
 {
     if (s->page == 0) {
         return;
     }
+    struct run *r = &s->run;
+    const size_t capacity = capacity_of(s->l);
     s->leaves++;
-    if (s->leaf_big || s->leaf_used >= capacity_of(s->l) / 2) {
-        size_t moved = s->leaf_moved, bytes = s->leaf_bytes;
-        forget_rows(s, moved, bytes);
+    if (s->leaf_big || s->leaf_used >= capacity / 4 * 3 || r->used + s->leaf_used >= (r->leaves + 1) * (capacity / 2)) {
+        forget_rows(s, s->leaf_moved, s->leaf_bytes);
         run_end(s);
         return;
     }
-    struct run *r = &s->run;
     if (r->leaves == 0) {
         *r = (struct run){.first_bytes = s->leaf_bytes, .first_moved = s->leaf_moved};
     } else if (r->leaves == 1) {
@@ -121,7 +158,7 @@ static void leaf_begin(struct slice *s, size_t page)
 static void leaf_row(struct slice *s, MDB_val k, MDB_val v)
 {
     s->leaf_big = s->leaf_big || lmdb_page_at(s->l, v.mv_data) != s->page;
-    s->leaf_used += ((NODE_HEAD + k.mv_size + v.mv_size + 1) & ~(size_t)1) + SLOT;
+    s->leaf_used += node_bytes(k.mv_size, v.mv_size);
     if (!s->leaf_big) {
         remember_row(s, k, v);
     }
@@ -171,20 +208,30 @@ static int plan_moves(struct slice *s, struct buffer *next)
     return rc == 0 ? 0 : lmdb_fail(s->l, rc, "repack");
 }
 
+static int put_rows(struct slice *s, MDB_txn *txn, bool later)
+{
+    int rc = 0;
+    for (const struct moved *row = s->moved; row < s->moved + s->count && rc == 0; row++) {
+        if (row->later == later) {
+            MDB_val k = {.mv_size = row->key_len, .mv_data = s->rows.data + row->at};
+            MDB_val v = {.mv_size = row->value_len, .mv_data = s->rows.data + row->at + k.mv_size};
+            rc = mdb_put(txn, s->l->tables[BACKEND_KEY], &k, &v, MDB_NOOVERWRITE);
+        }
+    }
+    return rc;
+}
+
 static int move_rows(struct slice *s, MDB_txn *txn)
 {
-    MDB_dbi dbi = s->l->tables[BACKEND_KEY];
     int rc = 0;
     for (size_t i = 0; i < s->count && rc == 0; i++) {
         MDB_val k = {.mv_size = s->moved[i].key_len, .mv_data = s->rows.data + s->moved[i].at};
-        rc = mdb_del(txn, dbi, &k, NULL);
+        rc = mdb_del(txn, s->l->tables[BACKEND_KEY], &k, NULL);
     }
-    for (size_t i = 0; i < s->count && rc == 0; i++) {
-        MDB_val k = {.mv_size = s->moved[i].key_len, .mv_data = s->rows.data + s->moved[i].at};
-        MDB_val v = {.mv_size = s->moved[i].value_len, .mv_data = s->rows.data + s->moved[i].at + k.mv_size};
-        rc = mdb_put(txn, dbi, &k, &v, MDB_NOOVERWRITE);
+    if (rc == 0) {
+        rc = put_rows(s, txn, false);
     }
-    return rc;
+    return rc != 0 ? rc : put_rows(s, txn, true);
 }
 
 static int rewrite(struct slice *s)

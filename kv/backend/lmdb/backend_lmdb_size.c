@@ -21,7 +21,7 @@ static uint64_t bytes_in_use(const struct lmdb *l, MDB_txn *txn)
     return bytes;
 }
 
-/* Until the records are counted, this assumes half-empty pages, the worst case. Less could raise a false alarm. */
+/* Until the records are counted, this assumes half-empty pages. Nothing may be decided on that estimate. */
 static uint64_t padding_bytes(const struct lmdb *l, MDB_txn *txn)
 {
     const uint64_t bytes = table_bytes(l, txn, l->tables[BACKEND_KEY]);

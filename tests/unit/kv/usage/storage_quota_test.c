@@ -11,6 +11,8 @@
 
 enum { KEY_BYTES = 17, HEADER_BYTES = 16, QUOTA = 8 << 20, MOST_PADDED = 2050, OTHER_TABLES_BYTES = 128 << 10 };
 
+enum { THREE_DO_NOT_FIT = 1400 }; /* into a page */
+
 static char directory[64], path[80];
 static struct backend *backend;
 
@@ -131,6 +133,19 @@ static void an_unverified_file_admits_writes(void **state)
     assert_int_equal(usage().size_bytes, before);
 }
 
+static void no_estimate_refuses_a_write(void **state)
+{
+    (void)state;
+    const size_t count = fill(THREE_DO_NOT_FIT);
+    assert_int_equal(change(BACKEND_PUT, count, count, THREE_DO_NOT_FIT), 0);
+    for (size_t i = 0; i < 2 * count; i += 2) { /* one record stays in each page */
+        assert_int_equal(change(BACKEND_DELETE, i, 1, 0), 0);
+    }
+    reopen((struct backend_lmdb_config){.check_later_above = 1});
+    assert_true(backend_stats(backend).data_estimated && usage().size_in_use_bytes > QUOTA);
+    assert_true(admits(1));
+}
+
 static void freed_padding_does_not_stop_writes(void **state)
 {
     (void)state;
@@ -167,6 +182,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_records_count_and_their_snapshot_is_little_larger, setup, teardown),
         cmocka_unit_test_setup_teardown(commits_keep_the_count_that_a_restart_finds, setup, teardown),
         cmocka_unit_test_setup_teardown(an_unverified_file_admits_writes, setup, teardown),
+        cmocka_unit_test_setup_teardown(no_estimate_refuses_a_write, setup, teardown),
         cmocka_unit_test_setup_teardown(freed_padding_does_not_stop_writes, setup, teardown),
         cmocka_unit_test(free_pages_cannot_grow_without_limit),
         cmocka_unit_test_setup_teardown(padding_counts_against_a_small_map, setup, teardown),
