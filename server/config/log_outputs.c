@@ -82,7 +82,11 @@ static const char *check(struct config *c, struct log_rotation *rotation)
     if (!c->enable_log_rotation) {
         return NULL;
     }
-    if (outputs->count != 1 || standard(outputs->items[0]) >= 0) {
+    size_t files = 0;
+    for (size_t i = 0; i < outputs->count; i++) {
+        files += standard(outputs->items[i]) < 0;
+    }
+    if (files > 1 || (files == 0 && outputs->count <= 1)) { /* etcd also accepts stderr,stdout */
         return "--log-outputs requires a single file path when --log-rotate-config-json is defined";
     }
     return log_rotation_parse(&c->arena, c->log_rotation_json, rotation);
@@ -99,8 +103,12 @@ static const char *open_files(struct config *c, struct outputs *outputs, const s
     outputs->files = mem_zalloc(outputs->count * sizeof *outputs->files);
     for (size_t i = 0; i < outputs->count; i++) {
         const char *path = c->log_outputs.items[i];
-        outputs->files[i] = (struct log_file){.path = path, .rotation = *rotation, .fd = standard(path)};
-        int error = outputs->files[i].fd >= 0 ? 0 : log_file_open(&outputs->files[i]);
+        outputs->files[i] = (struct log_file){.path = path, .fd = standard(path)};
+        if (outputs->files[i].fd >= 0) {
+            continue;
+        }
+        outputs->files[i].rotation = *rotation;
+        int error = log_file_open(&outputs->files[i]);
         if (error != 0) {
             return cannot_open(c, path, error);
         }

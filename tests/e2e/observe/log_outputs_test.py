@@ -18,6 +18,17 @@ def lines_of(path):
         return [json.loads(line) for line in file]
 
 
+def test_rotation_leaves_stderr_alone():
+    member = Member()
+    path = os.path.join(member.folder, "e.log")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write("{}\n" * 400000)
+    member.flags += [f"--log-outputs=stderr,{path}", "--enable-log-rotation", '--log-rotation-config-json={"maxsize": 1}']
+    member.start()
+    wait_for("a rotated file", lambda: glob.glob(path.replace(".log", "-2*.log")))
+    wait_for("a line on stderr", lambda: "ready to serve client requests" in member.output(1000))
+
+
 def test_every_output_has_every_line():
     member = Member()
     path = os.path.join(member.folder, "e.log")
