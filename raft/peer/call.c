@@ -43,6 +43,20 @@ static void close_exchange(struct exchange *x)
     loop_later(x->loop, &x->freeing, free_exchange);
 }
 
+static void close_spare(struct exchange *x)
+{
+    x->transport->spare_call_count--;
+    close_exchange(x);
+}
+
+static void on_idle_close(struct http1_client *client)
+{
+    struct exchange *x = client->owner;
+    if (x->call == NULL && !list_empty(&x->node)) { /* otherwise `retire` will find that the connection is gone */
+        close_spare(x);
+    }
+}
+
 /* After a call, keeps the exchange if its connection is still open and can be reused. */
 static void retire(struct exchange *x)
 {
@@ -56,8 +70,7 @@ static void retire(struct exchange *x)
     list_remove(&x->node);
     list_push_front(&t->spare_calls, &x->node);
     if (++t->spare_call_count > (t->config.spare_calls != 0 ? t->config.spare_calls : DEFAULT_SPARE)) {
-        t->spare_call_count--;
-        close_exchange(container_of(t->spare_calls.prev, struct exchange, node));
+        close_spare(container_of(t->spare_calls.prev, struct exchange, node));
     }
 }
 
@@ -168,7 +181,7 @@ static struct exchange *new_exchange(struct peer_transport *t, struct loop *loop
         list_each(node, &t->spare_calls)
         {
             struct exchange *x = container_of(node, struct exchange, node);
-            if (x->client.connection != NULL && x->client.port == request.port && x->client.tls == request.tls &&
+            if (x->client.port == request.port && x->client.tls == request.tls &&
                 strcmp(x->client.host, request.host) == 0) {
                 list_remove(&x->node);
                 t->spare_call_count--;
@@ -179,7 +192,8 @@ static struct exchange *new_exchange(struct peer_transport *t, struct loop *loop
     struct exchange *x = mem_zalloc(sizeof *x);
     x->transport = t;
     x->loop = loop;
-    x->client = (struct http1_client){.loop = loop, .owner = x, .on_data = on_data, .on_done = on_done};
+    x->client = (struct http1_client){
+        .loop = loop, .owner = x, .on_data = on_data, .on_done = on_done, .on_idle_close = on_idle_close};
     x->refusal.fire = on_refusal;
     list_init(&x->node);
     return x;

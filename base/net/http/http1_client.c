@@ -48,6 +48,9 @@ static void begin_dial(struct http1_client *c);
 static void broken(struct http1_client *c, const char *failure)
 {
     if (c->phase == HTTP1_CLIENT_IDLE) {
+        if (c->on_idle_close != NULL) {
+            c->on_idle_close(c);
+        }
         return;
     }
     const bool repeatable = !c->ask.streamed && !(c->ask.at_most_once && c->request_done);
@@ -289,6 +292,7 @@ static void on_read(struct connection *connection, struct bytes in)
     }
     if (c->phase == HTTP1_CLIENT_IDLE) { /* data without a request */
         drop_connection(c);
+        broken(c, "unexpected data");
         return;
     }
     c->active_ms = loop_now_ms(c->loop);

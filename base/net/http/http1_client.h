@@ -55,6 +55,8 @@ struct http1_client {
     /* Called once per request, never from http1_client_start. `failure` is NULL if the response is complete, or an
      * error in Go's wording. The function may start another request or close the client. */
     void (*on_done)(struct http1_client *client, const char *failure);
+    /* The connection has ended between two requests. May be NULL; may close the client. */
+    void (*on_idle_close)(struct http1_client *client);
 
     /* The response: */
     int status;

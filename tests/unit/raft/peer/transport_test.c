@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "raft/peer/peer_impl.h"
 #include "tests/support/peer_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
@@ -624,6 +625,19 @@ static void test_calls_one_after_the_other_use_one_connection(void **state)
     assert_true(B->listener.count <= before + 16);
 }
 
+static void test_a_spare_call_is_freed_when_its_connection_closes(void **state)
+{
+    struct peer_fixture *bed = *state;
+    struct asked many[5];
+    for (int i = 0; i < 5; i++) {
+        start(bed, &many[i], 2, "/echo", 2000);
+    }
+    assert_true(peer_fixture_until(bed, 2000, A->transport->spare_call_count == 5));
+    peer_fixture_deafen(B);
+    assert_true(peer_fixture_until(bed, 2000, list_empty(&A->transport->spare_calls)));
+    assert_int_equal(A->transport->spare_call_count, 0);
+}
+
 static void test_a_member_that_does_not_answer_costs_the_time_that_was_given(void **state)
 {
     struct peer_fixture *bed = *state;
@@ -722,6 +736,7 @@ int main(void)
         connected(test_snapshots_to_nobody_and_too_many_are_reported),
         connected(test_other_members_can_be_asked),
         connected(test_calls_one_after_the_other_use_one_connection),
+        connected(test_a_spare_call_is_freed_when_its_connection_closes),
         connected(test_a_member_that_does_not_answer_costs_the_time_that_was_given),
         connected(test_urls_can_be_asked_before_there_is_a_transport),
         connected(test_a_transport_that_is_freed_ends_what_is_under_way),
