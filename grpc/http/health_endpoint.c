@@ -2,7 +2,7 @@
 #include "grpc/http/health_endpoint.h"
 
 #include "base/error.h"
-#include "base/log.h"
+#include "base/log_limit.h"
 #include "grpc/metrics/metrics_endpoint.h"
 #include <stdio.h>
 
@@ -43,18 +43,6 @@ static void ask(struct health *health, bool linearizable)
     if (error != 0) {
         health->answer(health, error);
     }
-}
-
-/* Limits the log to one failure in 5 s, a typical probe interval, because any client can request checks at any rate. */
-static bool should_log(const struct http1_request *request)
-{
-    static uint64_t quiet_until_ms;
-    uint64_t now = loop_now_ms(request->loop);
-    if (now < quiet_until_ms) {
-        return false;
-    }
-    quiet_until_ms = now + 5000;
-    return true;
 }
 
 /* --- result counters for /metrics --------------------------------------------------------------------------------- */
@@ -105,9 +93,8 @@ static void unhealthy(struct http1_request *request, const char *reason)
 {
     counts.failures++;
     const char *output = arena_printf(&request->arena, "{\"health\":\"false\",\"reason\":\"%s\"}", reason);
-    if (should_log(request)) {
-        log_warn("/health error", log_str("output", output), log_int("status-code", 503));
-    }
+    log_limited(LOG_WARN, log_source("", reason), "/health error", log_str("output", output),
+                log_int("status-code", 503));
     http1_error(request, 503, output);
 }
 
@@ -205,10 +192,8 @@ static void checks_answer(struct health *health, int read_error)
     struct http1_request *request = health->request;
     if (failed) {
         const char *reason = arena_printf(&request->arena, "%.*s", (int)lines.len, (const char *)lines.data);
-        if (should_log(request)) {
-            log_error("Health check error", log_bytes("path", request->path), log_str("reason", reason),
-                      log_int("status-code", 503));
-        }
+        log_limited(LOG_ERROR, log_source("", reason), "Health check error", log_bytes("path", request->path),
+                    log_str("reason", reason), log_int("status-code", 503));
         http1_error(request, 503, reason);
     } else {
         if (!health->verbose) {

@@ -57,14 +57,12 @@ static void log_failure(struct authenticate_call *a, int error)
     if (error != ERR_AUTH_FAILED && error != ERR_NO_PASSWORD_USER) {
         return;
     }
-    if (services->auth_failure_logged_ms != 0 && now_ms - services->auth_failure_logged_ms < 1000) {
-        services->auth_failures_unlogged++;
+    uint64_t others = 0;
+    if (!log_limit_allows(&services->auth_failures, log_source(a->call->peer, a->name), now_ms, &others)) {
         return;
     }
     log_warn("invalid authentication was requested", log_str("user", a->name), log_str("remote", a->call->peer),
-             log_str("error", error_text(error)), log_uint("others", services->auth_failures_unlogged));
-    services->auth_failure_logged_ms = now_ms;
-    services->auth_failures_unlogged = 0;
+             log_str("error", error_text(error)), log_uint("others", others));
 }
 
 static void fail(struct authenticate_call *a, int error)

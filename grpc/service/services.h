@@ -5,6 +5,7 @@
 #ifndef GRPC_SERVICE_SERVICES_H
 #define GRPC_SERVICE_SERVICES_H
 
+#include "base/log_limit.h"
 #include "core/core.h"
 #include "grpc/redirect.h"
 #include "grpc/server.h"
@@ -59,8 +60,8 @@ struct services {
     struct stages stages; /* write latency by stage */
     struct access_routes *guarded_routes;
     struct access_bearer bearer;
-    uint64_t caught_up_client_id; /* call.alike of the last call whose token was not ahead of this member */
-    uint64_t auth_failure_logged_ms, auth_failures_unlogged; /* rate limit for logging failed logins */
+    uint64_t caught_up_client_id;   /* call.alike of the last call whose token was not ahead of this member */
+    struct log_limit auth_failures; /* rate limit for logging failed logins */
     struct passwords *passwords;
     bool reading_setup;
     struct write_attribution *authors;

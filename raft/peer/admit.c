@@ -5,8 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REFUSAL_EACH_MS 10000
-
 /* --- versions: only major and minor count ------------------------------------------------------------------------- */
 
 struct version {
@@ -51,40 +49,26 @@ bool peer_has_streams(struct bytes server_version)
 
 static void log_refusal(const struct peer_transport *t, const struct http1_request *request, const char *what)
 {
-    log_warn(what, log_hex("local-member-id", t->config.member_id), log_str("local-member-cluster-id", t->cluster_hex),
-             log_str("local-member-server-version", t->config.version),
-             log_str("local-member-server-minimum-cluster-version", t->config.min_version),
-             log_bytes("remote-peer-server-name", http1_header(request, "x-server-from")),
-             log_bytes("remote-peer-server-version", http1_header(request, "x-server-version")),
-             log_bytes("remote-peer-server-minimum-cluster-version", http1_header(request, "x-min-cluster-version")),
-             log_bytes("remote-peer-cluster-id", http1_header(request, "x-etcd-cluster-id")));
-}
-
-/* Rate-limits the logging of refusals, so that an unknown sender cannot fill the server log. */
-bool peer_may_log_refusal(struct peer_transport *t)
-{
-    uint64_t now = loop_now_ms(t->config.loop);
-    if (t->refused_ms != 0 && now < t->refused_ms + REFUSAL_EACH_MS) {
-        return false;
-    }
-    t->refused_ms = now;
-    return true;
+    log_limited(LOG_WARN, log_source(request->peer, what), what, log_hex("local-member-id", t->config.member_id),
+                log_str("local-member-cluster-id", t->cluster_hex),
+                log_str("local-member-server-version", t->config.version),
+                log_str("local-member-server-minimum-cluster-version", t->config.min_version),
+                log_bytes("remote-peer-server-name", http1_header(request, "x-server-from")),
+                log_bytes("remote-peer-server-version", http1_header(request, "x-server-version")),
+                log_bytes("remote-peer-server-minimum-cluster-version", http1_header(request, "x-min-cluster-version")),
+                log_bytes("remote-peer-cluster-id", http1_header(request, "x-etcd-cluster-id")));
 }
 
 bool peer_admit(struct peer_transport *t, struct http1_request *request)
 {
     http1_set(request, "X-Etcd-Cluster-Id", t->cluster_hex);
     if (!compatible(t, request)) {
-        if (peer_may_log_refusal(t)) {
-            log_refusal(t, request, "failed version compatibility check");
-        }
+        log_refusal(t, request, "failed version compatibility check");
         http1_error(request, 412, "incompatible version");
         return false;
     }
     if (!bytes_equal(http1_header(request, "x-etcd-cluster-id"), bytes_str(t->cluster_hex))) {
-        if (peer_may_log_refusal(t)) {
-            log_refusal(t, request, "request cluster ID mismatch");
-        }
+        log_refusal(t, request, "request cluster ID mismatch");
         http1_error(request, 412, "cluster ID mismatch");
         return false;
     }
@@ -93,14 +77,13 @@ bool peer_admit(struct peer_transport *t, struct http1_request *request)
 
 void peer_refusal(struct peer *peer, int status, const char *text)
 {
-    uint64_t now = loop_now_ms(peer->transport->config.loop);
-    if (status != 412 || (peer->refused_ms != 0 && now < peer->refused_ms + REFUSAL_EACH_MS)) {
+    if (status != 412) {
         return;
     }
-    peer->refused_ms = now;
-    log_warn("request sent was ignored by remote peer", log_hex("local-member-id", peer->transport->config.member_id),
-             log_str("local-member-cluster-id", peer->transport->cluster_hex), log_hex("remote-peer-id", peer->id),
-             log_str("error", text));
+    log_limited(LOG_WARN, peer->id, "request sent was ignored by remote peer",
+                log_hex("local-member-id", peer->transport->config.member_id),
+                log_str("local-member-cluster-id", peer->transport->cluster_hex), log_hex("remote-peer-id", peer->id),
+                log_str("error", text));
 }
 
 void peer_not_processed(struct http1_request *request)

@@ -107,13 +107,13 @@ static void refuse(struct peer_transport *t, struct http1_request *request)
 {
     uint64_t own = t->identity.fingerprint, remote = identity_of(request).fingerprint;
     bool other_data = own != 0 && remote != 0 && own != remote;
-    if (other_data && (t->identity.history == 0 || identity_of(request).history == 0) && peer_may_log_refusal(t)) {
-        log_error("refused a member that was restored from different data",
-                  log_hex("local-member-id", t->config.member_id), log_hex("local-fingerprint", own),
-                  log_bytes("remote-peer-id", http1_header(request, "x-server-from")),
-                  log_hex("remote-fingerprint", remote),
-                  log_str("advice", "run `kedgectl status`; to start one cluster from a backup, restore every member "
-                                    "with the command that the first restore printed"));
+    if (other_data && (t->identity.history == 0 || identity_of(request).history == 0)) {
+        log_limited(LOG_ERROR, remote, "refused a member that was restored from different data",
+                    log_hex("local-member-id", t->config.member_id), log_hex("local-fingerprint", own),
+                    log_bytes("remote-peer-id", http1_header(request, "x-server-from")),
+                    log_hex("remote-fingerprint", remote),
+                    log_str("advice", "run `kedgectl status`; to start one cluster from a backup, restore every member "
+                                      "with the command that the first restore printed"));
     }
     report(t, t->config.events->conflict, http1_header(request, DESCRIPTION_LOWER));
     peer_describe(t, request);

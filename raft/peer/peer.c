@@ -69,7 +69,7 @@ void peer_active(struct peer *peer)
     if (peer->active_since_ms == 0) {
         uint64_t now = loop_now_ms(peer->transport->config.loop);
         peer->active_since_ms = now == 0 ? 1 : now;
-        log_info("peer became active", log_hex("peer-id", peer->id));
+        log_limited(LOG_INFO, peer->id, "peer became active", log_hex("peer-id", peer->id));
         /* Its host may have booted with a wrong clock. A peer that flaps must not cause a probe each time. */
         if (!peer->remote && !peer->gone && now >= peer->probe.extra_after_ms) {
             peer->probe.extra_after_ms = now + PEER_PROBE_MS;
@@ -85,8 +85,8 @@ void peer_inactive(struct peer *peer, const char *action, const char *why)
         snprintf(text, sizeof text, "failed to %s %s (%s)", action, peer->hex, why);
         peer->active_since_ms = 0;
         peer->counts.disconnects++;
-        log_warn("peer became inactive (message send to peer failed)", log_hex("peer-id", peer->id),
-                 log_str("error", text));
+        log_limited(LOG_WARN, peer->id, "peer became inactive (message send to peer failed)",
+                    log_hex("peer-id", peer->id), log_str("error", text));
     }
 }
 

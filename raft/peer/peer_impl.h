@@ -18,7 +18,7 @@
 #ifndef RAFT_PEER_PEER_IMPL_H
 #define RAFT_PEER_PEER_IMPL_H
 
-#include "base/log.h"
+#include "base/log_limit.h"
 #include "base/net/http/http1_client.h"
 #include "base/text/url.h"
 #include "raft/peer/peer.h"
@@ -177,8 +177,7 @@ struct peer {
     uint64_t active_since_ms, round_trip_ns;
     struct peer_counts counts;
     struct peer_failure failure;
-    bool unreachable;    /* the `unreachable` callback is due */
-    uint64_t refused_ms; /* when its refusal was last logged */
+    bool unreachable; /* the `unreachable` callback is due */
     uint64_t unlogged_drops, next_drop_log_ms;
     struct loop_later freeing;
 };
@@ -199,7 +198,6 @@ struct peer_transport {
     struct loop_timer probe_timer;
     struct loop_later report; /* runs the `unreachable` callbacks */
     bool report_queued;
-    uint64_t refused_ms; /* when refusing a request was last logged */
 };
 
 /* peer.c */
@@ -240,7 +238,6 @@ bool fence_removed(const struct peer_transport *t, struct http1_client *client);
 bool fence_refused(const struct peer_transport *t, struct http1_client *client);
 
 /* admit.c */
-bool peer_may_log_refusal(struct peer_transport *t);
 void peer_make_headers(struct peer_transport *t);
 /* True if a server of this version supports streams. */
 bool peer_has_streams(struct bytes server_version);

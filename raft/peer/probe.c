@@ -33,9 +33,10 @@ static void on_data(struct http1_client *client, struct bytes data)
 static void unhealthy(struct probe *probe, const char *why)
 {
     if (!probe->unhealthy) {
-        log_warn("prober detected unhealthy status", log_str("round-tripper-name", "ROUND_TRIPPER_RAFT_MESSAGE"),
-                 log_hex("remote-peer-id", probe->peer->id), log_duration("rtt", probe->peer->round_trip_ns),
-                 log_str("error", why));
+        log_limited(LOG_WARN, probe->peer->id, "prober detected unhealthy status",
+                    log_str("round-tripper-name", "ROUND_TRIPPER_RAFT_MESSAGE"),
+                    log_hex("remote-peer-id", probe->peer->id), log_duration("rtt", probe->peer->round_trip_ns),
+                    log_str("error", why));
     }
     probe->unhealthy = true;
 }
@@ -71,9 +72,10 @@ static void on_done(struct http1_client *client, const char *failure)
     probe->clock_is_behind = there < probe->asked_wall_ns - BEHIND_NS;
     int64_t drift = probe->asked_wall_ns + (int64_t)(round_trip / 2) - there;
     if (drift > DRIFT_NS || drift < -DRIFT_NS) {
-        log_warn("prober found high clock drift", log_str("round-tripper-name", "ROUND_TRIPPER_RAFT_MESSAGE"),
-                 log_hex("remote-peer-id", probe->peer->id), log_duration("clock-drift", drift < 0 ? -drift : drift),
-                 log_duration("rtt", round_trip));
+        log_limited(LOG_WARN, probe->peer->id, "prober found high clock drift",
+                    log_str("round-tripper-name", "ROUND_TRIPPER_RAFT_MESSAGE"),
+                    log_hex("remote-peer-id", probe->peer->id), log_duration("clock-drift", drift < 0 ? -drift : drift),
+                    log_duration("rtt", round_trip));
     }
 }
 

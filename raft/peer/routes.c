@@ -38,12 +38,11 @@ static bool stream_path(struct bytes path, enum stream_kind *kind, struct bytes 
 
 static void log_other_id(struct peer_transport *t, uint64_t from, uint64_t to)
 {
-    if (peer_may_log_refusal(t)) {
-        log_warn("a peer expects another member ID at this peer URL", log_hex("local-member-id", t->config.member_id),
-                 log_hex("remote-peer-id", from), log_hex("expected-member-id", to),
-                 log_str("advice", "after `kedgectl member replace`, restart this member, and it joins; "
-                                   "otherwise check the peer URLs in `kedgectl member list`"));
-    }
+    log_limited(LOG_WARN, from, "a peer expects another member ID at this peer URL",
+                log_hex("local-member-id", t->config.member_id), log_hex("remote-peer-id", from),
+                log_hex("expected-member-id", to),
+                log_str("advice", "after `kedgectl member replace`, restart this member, and it joins; "
+                                  "otherwise check the peer URLs in `kedgectl member list`"));
 }
 
 /* Returns the member that requests the stream, or NULL after responding with a refusal. */

@@ -99,9 +99,9 @@ static void accept_message(struct incoming_snapshot *in, struct bytes encoded)
         peer_not_processed(request);
         return;
     }
-    log_info("receiving database snapshot", log_hex("local-member-id", config->member_id),
-             log_hex("remote-snapshot-sender-id", m->from), log_uint("incoming-snapshot-index", m->snapshot.index),
-             log_uint("incoming-snapshot-message-size-bytes", encoded.len));
+    log_limited(LOG_INFO, 0, "receiving database snapshot", log_hex("local-member-id", config->member_id),
+                log_hex("remote-snapshot-sender-id", m->from), log_uint("incoming-snapshot-index", m->snapshot.index),
+                log_uint("incoming-snapshot-message-size-bytes", encoded.len));
     in->state = SNAPSHOT_DATA;
     in->snapshot.message = m;
     in->begun = true;
@@ -195,9 +195,10 @@ void peer_snapshot_done(struct peer_snapshot *snapshot, int error, const char *r
     struct http1_request *request = in->request;
     const struct raft_message *m = &in->message;
     if (error != 0) {
-        log_warn("failed to save incoming database snapshot", log_hex("remote-snapshot-sender-id", m->from),
-                 log_uint("incoming-snapshot-index", m->snapshot.index),
-                 log_str("error", reason != NULL ? reason : error_text(error)));
+        log_limited(LOG_WARN, m->from, "failed to save incoming database snapshot",
+                    log_hex("remote-snapshot-sender-id", m->from),
+                    log_uint("incoming-snapshot-index", m->snapshot.index),
+                    log_str("error", reason != NULL ? reason : error_text(error)));
         not_saved(in, reason != NULL ? reason : error_text(error));
         return;
     }

@@ -61,9 +61,10 @@ static void on_done(struct http1_client *client, const char *failure)
         log_info("sent database snapshot", log_uint("snapshot-index", snapshot->at.index),
                  log_hex("remote-peer-id", snapshot->to), log_uint("bytes", snapshot->sent_bytes));
     } else {
-        log_warn("failed to send database snapshot", log_uint("snapshot-index", snapshot->at.index),
-                 log_hex("remote-peer-id", snapshot->to), log_uint("bytes", snapshot->sent_bytes),
-                 log_int("status", client->status), log_str("error", failure != NULL ? failure : "refused"));
+        log_limited(LOG_WARN, snapshot->to, "failed to send database snapshot",
+                    log_uint("snapshot-index", snapshot->at.index), log_hex("remote-peer-id", snapshot->to),
+                    log_uint("bytes", snapshot->sent_bytes), log_int("status", client->status),
+                    log_str("error", failure != NULL ? failure : "refused"));
     }
     if (peer != NULL && ok) {
         peer_active(peer);
@@ -145,8 +146,8 @@ void peer_send_snapshot(struct peer_transport *t, const struct raft_message *m, 
     snapshot->started_ms = loop_now_ms(t->config.loop);
     peer_snapshot_begins(&peer->counts.snapshots_out);
     put_envelope(&snapshot->envelope, m);
-    log_info("sending database snapshot", log_uint("snapshot-index", m->snapshot.index),
-             log_hex("remote-peer-id", m->to), log_uint("bytes", source->size_known ? source->size_bytes : 0));
+    log_limited(LOG_INFO, m->to, "sending database snapshot", log_uint("snapshot-index", m->snapshot.index),
+                log_hex("remote-peer-id", m->to), log_uint("bytes", source->size_known ? source->size_bytes : 0));
     send_request(snapshot, peer);
 }
 

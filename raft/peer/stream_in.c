@@ -44,9 +44,10 @@ static void established(struct stream_in *in)
     in->established = true;
     in->peer->failure = (struct peer_failure){0};
     peer_active(in->peer);
-    log_info(
-        "established TCP streaming connection with remote peer", log_str("stream-reader-type", kind_name(in->kind)),
-        log_hex("local-member-id", in->peer->transport->config.member_id), log_hex("remote-peer-id", in->peer->id));
+    log_limited(LOG_INFO, in->peer->id + in->kind, "established TCP streaming connection with remote peer",
+                log_str("stream-reader-type", kind_name(in->kind)),
+                log_hex("local-member-id", in->peer->transport->config.member_id),
+                log_hex("remote-peer-id", in->peer->id));
 }
 
 static void refused(struct stream_in *in)
@@ -91,9 +92,10 @@ static void keep_answer(struct stream_in *in, struct bytes data)
 
 static void lost(struct stream_in *in, const char *why, bool failed)
 {
-    log_warn("lost TCP streaming connection with remote peer", log_str("stream-reader-type", kind_name(in->kind)),
-             log_hex("local-member-id", in->peer->transport->config.member_id), log_hex("remote-peer-id", in->peer->id),
-             log_str("error", why));
+    log_limited(LOG_WARN, in->peer->id + in->kind, "lost TCP streaming connection with remote peer",
+                log_str("stream-reader-type", kind_name(in->kind)),
+                log_hex("local-member-id", in->peer->transport->config.member_id),
+                log_hex("remote-peer-id", in->peer->id), log_str("error", why));
     if (failed) {
         peer_inactive(in->peer, "read", why);
     }

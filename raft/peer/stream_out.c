@@ -33,9 +33,10 @@ static void detach(struct stream_out *out)
 /* The connection broke, so messages that were already written may be lost too. */
 static void lost(struct stream_out *out, const char *why)
 {
-    log_warn("lost TCP streaming connection with remote peer", log_str("stream-writer-type", kind_name(out->kind)),
-             log_hex("local-member-id", out->peer->transport->config.member_id),
-             log_hex("remote-peer-id", out->peer->id), log_str("error", why));
+    log_limited(LOG_WARN, out->peer->id + out->kind, "lost TCP streaming connection with remote peer",
+                log_str("stream-writer-type", kind_name(out->kind)),
+                log_hex("local-member-id", out->peer->transport->config.member_id),
+                log_hex("remote-peer-id", out->peer->id), log_str("error", why));
     detach(out);
     peer_unreachable(out->peer);
 }
@@ -124,10 +125,10 @@ void stream_out_attach(struct stream_out *out, struct http1_request *request)
 {
     if (out->request != NULL) {
         bool losing = out->queue.count > 0 || !stream_write_done(&out->writer);
-        log_warn("closed TCP streaming connection with remote peer",
-                 log_str("stream-writer-type", kind_name(out->kind)),
-                 log_hex("local-member-id", out->peer->transport->config.member_id),
-                 log_hex("remote-peer-id", out->peer->id));
+        log_limited(LOG_WARN, out->peer->id + out->kind, "closed TCP streaming connection with remote peer",
+                    log_str("stream-writer-type", kind_name(out->kind)),
+                    log_hex("local-member-id", out->peer->transport->config.member_id),
+                    log_hex("remote-peer-id", out->peer->id));
         stream_out_close(out);
         if (losing) {
             peer_unreachable(out->peer);
@@ -145,9 +146,10 @@ void stream_out_attach(struct stream_out *out, struct http1_request *request)
     http1_stream_begin(request, 200, NULL);
     http1_urgent(request, PEER_DEADLINE_MS);
     set_timer(out);
-    log_info(
-        "established TCP streaming connection with remote peer", log_str("stream-writer-type", kind_name(out->kind)),
-        log_hex("local-member-id", out->peer->transport->config.member_id), log_hex("remote-peer-id", out->peer->id));
+    log_limited(LOG_INFO, out->peer->id + out->kind, "established TCP streaming connection with remote peer",
+                log_str("stream-writer-type", kind_name(out->kind)),
+                log_hex("local-member-id", out->peer->transport->config.member_id),
+                log_hex("remote-peer-id", out->peer->id));
     const struct peer_config *config = &out->peer->transport->config;
     if (out->kind == STREAM_MESSAGE && config->events->connected != NULL) {
         config->events->connected(config->owner);

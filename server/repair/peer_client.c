@@ -2,7 +2,7 @@
 #include "server/repair/peer_client.h"
 
 #include "base/error.h"
-#include "base/log.h"
+#include "base/log_limit.h"
 #include "base/os/clock.h"
 #include "base/pb/pb.h"
 #include "base/version.h"
@@ -95,9 +95,9 @@ static void ask_once(const struct config *config, struct arena *arena, const str
         reply->untrusted = requests[i].untrusted;
         reply->timed_out = requests[i].timed_out;
         if (reply->failure != NULL && patient) {
-            log_warn("failed to get cluster response",
-                     log_str("address", arena_printf(arena, "%s/members", reply->url)),
-                     log_str("error", reply->failure));
+            log_limited(LOG_WARN, log_source(reply->url, reply->failure), "failed to get cluster response",
+                        log_str("address", arena_printf(arena, "%s/members", reply->url)),
+                        log_str("error", reply->failure));
         }
         if (reply->failure == NULL) {
             const char *lines = arena_printf(
@@ -212,8 +212,8 @@ int peer_client_download(const struct config *config, const struct generation_co
         .config = config, .generation = generation, .min_index = min_index, .arena = &start->arena};
     peer_download_run(&download, &request);
     if (request.failure != NULL && download.frame.part >= FRAME_DATABASE && !download.failed_locally) {
-        log_warn("failed to download a snapshot", log_hex("remote-peer-id", peer->member->id),
-                 log_str("error", request.failure));
+        log_limited(LOG_WARN, peer->member->id, "failed to download a snapshot",
+                    log_hex("remote-peer-id", peer->member->id), log_str("error", request.failure));
     }
     *at = download.frame.at;
     peer_frame_free(&download.frame);

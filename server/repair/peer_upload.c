@@ -2,7 +2,7 @@
 #include "server/repair/peer_upload.h"
 
 #include "base/error.h"
-#include "base/log.h"
+#include "base/log_limit.h"
 #include "core/member/checkpoint.h"
 #include "core/member/snapshot_stream.h"
 #include "server/repair/peer_frame.h"
@@ -36,7 +36,8 @@ static void end(struct peer_upload *upload)
 
 static void fail(struct peer_upload *upload, const char *reason)
 {
-    log_warn("failed to send a snapshot for a repair", log_hex("remote-peer-id", upload->to), log_str("error", reason));
+    log_limited(LOG_WARN, upload->to, "failed to send a snapshot for a repair", log_hex("remote-peer-id", upload->to),
+                log_str("error", reason));
     end(upload);
 }
 
@@ -143,7 +144,8 @@ int peer_upload_start(struct peer_upload **slot, struct member *member, struct h
         free(upload);
         return error;
     }
-    log_info("sending a snapshot for a repair", log_hex("remote-peer-id", to), log_str("remote-addr", request->peer));
+    log_limited(LOG_INFO, to, "sending a snapshot for a repair", log_hex("remote-peer-id", to),
+                log_str("remote-addr", request->peer));
     *slot = upload;
     request->state = upload;
     request->on_abort = on_abort;

@@ -1,17 +1,20 @@
 /* Builds the member's TLS contexts from its configuration, and logs rejected connections. */
 #include "server/security/certificates.h"
 
+#include "base/log_limit.h"
 #include "server/security/auto_tls.h"
 #include <stdlib.h>
 
 static void log_rejection(enum log_level level, const char *text, const struct tls_rejection *r)
 {
+    const uint64_t source = log_source(r->connection->peer, r->error) + log_source("", text);
     if (r->names == NULL) {
-        log_line(level, text, log_str("remote-addr", r->connection->peer), log_str("server-name", r->server_name),
-                 log_str("error", r->error));
+        log_limited(level, source, text, log_str("remote-addr", r->connection->peer),
+                    log_str("server-name", r->server_name), log_str("error", r->error));
     } else {
-        log_line(level, text, log_str("remote-addr", r->connection->peer), log_str("server-name", r->server_name),
-                 log_strs("ip-addresses", r->addresses), log_strs("dns-names", r->names), log_str("error", r->error));
+        log_limited(level, source, text, log_str("remote-addr", r->connection->peer),
+                    log_str("server-name", r->server_name), log_strs("ip-addresses", r->addresses),
+                    log_strs("dns-names", r->names), log_str("error", r->error));
     }
 }
 

@@ -3,7 +3,7 @@
 #include "server/startup/join.h"
 
 #include "base/buffer_move.h"
-#include "base/log.h"
+#include "base/log_limit.h"
 #include "base/text/shell.h"
 #include "base/version.h"
 #include "kv/cluster/learners.h"
@@ -191,8 +191,8 @@ static enum version check_member_version(struct config *c, const struct kv_membe
     for (size_t i = 0; i < member->peer_url_count; i++) {
         const struct ask_request *request = &requests[i];
         if (request->failure != NULL) {
-            log_warn("failed to reach the peer URL", log_str("address", request->url),
-                     log_hex("remote-member-id", member->id), log_str("error", request->failure));
+            log_limited(LOG_WARN, member->id, "failed to reach the peer URL", log_str("address", request->url),
+                        log_hex("remote-member-id", member->id), log_str("error", request->failure));
             continue;
         }
         if (!kv_parse_version_response(request->answer, "etcdcluster", &major, &minor)) {

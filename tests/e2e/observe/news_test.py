@@ -50,7 +50,7 @@ def test_an_alarm_of_another_member_and_a_start_with_it(member):
     check_equal("from", log.wait_for("alarm raised")[0]["from"], "abc")
     for _ in range(20):
         check_equal("/readyz", page(member, "/readyz")[0], 503)
-    check_equal("lines of 20 probes", [line["path"] for line in log.lines("Health check error")], ["/readyz"])
+    check_equal("lines of 20 probes", [line["path"] for line in log.lines("Health check error")], ["/readyz"] * 10)
     member.stop()
     log = Log(member)
     member.begin()  # with this alarm it never says that it is ready

@@ -11,6 +11,7 @@ import tempfile
 import pytest
 
 from harness import programs
+from harness.log import Log
 from harness.member import Member
 from harness.ports import free_port
 from harness.tally import check, check_equal, until
@@ -121,6 +122,26 @@ def test_greetings(member):
             if wanted is not None:
                 check_equal(f"what {said[:8]} is answered", b"".join(iter(lambda: link.recv(100), b"")), wanted)
         expect_logged(said[:8], member, port, text)
+
+
+@pytest.mark.slow("it waits a minute for the next line")
+def test_a_refusal_that_repeats_is_logged_once_a_minute(folder):
+    member = Member(*tls_flags(folder), scheme="https").start()
+    log, refused = Log(member), []
+
+    def refuse(said):
+        with socket.create_connection(("127.0.0.1", member.peer_port), timeout=10) as link:
+            link.sendall(said)
+            refused.append(b"".join(iter(lambda: link.recv(100), b"")))
+        return log.lines("rejected connection on peer endpoint")
+
+    for _ in range(200):
+        refuse(SAID[0][0])
+    check(until(lambda: len(refuse(SAID[0][0])) > 10, 90, pause=0.5), "no further line")
+    lines = log.lines("rejected connection on peer endpoint")
+    check_equal("how often it happened", [1 + line.get("others", 0) for line in lines], [1] * 10 + [len(refused) - 10])
+    refuse(SAID[1][0])
+    check(until(lambda: SAID[1][2] in member.output(), 10), "another cause is logged at once")
 
 
 @pytest.mark.quick
