@@ -7,6 +7,7 @@
 
 #define ANSWER_BYTES ((size_t)1 << 20)
 #define DEFAULT_SPARE 16
+#define DEFAULT_SPARE_MS 30000
 
 struct exchange {
     struct list node; /* in transport.calls or transport.spare_calls */
@@ -20,6 +21,7 @@ struct exchange {
     uint64_t until_ms;
     struct buffer answer;
     bool too_long;
+    struct loop_timer expiry; /* of a spare, so that one burst of calls does not hold its connections forever */
     struct loop_timer refusal;
     int refusal_error;
     struct loop_later freeing;
@@ -38,6 +40,7 @@ static void free_exchange(struct loop_later *later)
 static void close_exchange(struct exchange *x)
 {
     list_remove(&x->node);
+    loop_timer_stop(x->loop, &x->expiry);
     loop_timer_stop(x->loop, &x->refusal);
     http1_client_close(&x->client);
     loop_later(x->loop, &x->freeing, free_exchange);
@@ -47,6 +50,11 @@ static void close_spare(struct exchange *x)
 {
     x->transport->spare_call_count--;
     close_exchange(x);
+}
+
+static void on_expiry(struct loop_timer *timer)
+{
+    close_spare(container_of(timer, struct exchange, expiry));
 }
 
 static void on_idle_close(struct http1_client *client)
@@ -69,6 +77,8 @@ static void retire(struct exchange *x)
     buffer_free(&x->answer);
     list_remove(&x->node);
     list_push_front(&t->spare_calls, &x->node);
+    const uint64_t spare_ms = t->config.spare_ms != 0 ? t->config.spare_ms : DEFAULT_SPARE_MS;
+    loop_timer_set(x->loop, &x->expiry, loop_now_ms(x->loop) + spare_ms);
     if (++t->spare_call_count > (t->config.spare_calls != 0 ? t->config.spare_calls : DEFAULT_SPARE)) {
         close_spare(container_of(t->spare_calls.prev, struct exchange, node));
     }
@@ -185,6 +195,7 @@ static struct exchange *new_exchange(struct peer_transport *t, struct loop *loop
                 strcmp(x->client.host, request.host) == 0) {
                 list_remove(&x->node);
                 t->spare_call_count--;
+                loop_timer_stop(loop, &x->expiry);
                 return x;
             }
         }
@@ -194,6 +205,7 @@ static struct exchange *new_exchange(struct peer_transport *t, struct loop *loop
     x->loop = loop;
     x->client = (struct http1_client){
         .loop = loop, .owner = x, .on_data = on_data, .on_done = on_done, .on_idle_close = on_idle_close};
+    x->expiry.fire = on_expiry;
     x->refusal.fire = on_refusal;
     list_init(&x->node);
     return x;

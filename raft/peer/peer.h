@@ -101,6 +101,7 @@ struct peer_config {
     const struct peer_events *events;
     void *owner;
     size_t spare_calls; /* idle connections that are kept for later calls; 0 = 16 */
+    uint64_t spare_ms;  /* how long one is kept; 0 = 30 s */
 };
 
 struct peer_transport *peer_transport_new(const struct peer_config *config);

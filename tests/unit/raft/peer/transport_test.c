@@ -638,6 +638,22 @@ static void test_a_spare_call_is_freed_when_its_connection_closes(void **state)
     assert_int_equal(A->transport->spare_call_count, 0);
 }
 
+static void test_an_unused_spare_call_is_closed(void **state)
+{
+    struct peer_fixture *bed = *state;
+    struct asked a;
+    A->transport->config.spare_ms = 100;
+    start(bed, &a, 2, "/echo", 2000);
+    assert_true(peer_fixture_until(bed, 2000, a.done == 1));
+    start(bed, &a, 2, "/silence", 300); /* reuses the connection for longer than a spare is kept */
+    assert_true(peer_fixture_until(bed, 2000, a.done == 1));
+    assert_int_equal(a.error, ERR_TIMEOUT);
+    start(bed, &a, 2, "/echo", 2000);
+    assert_true(peer_fixture_until(bed, 2000, a.done == 1));
+    assert_int_equal(A->transport->spare_call_count, 1);
+    assert_true(peer_fixture_until(bed, 2000, A->transport->spare_call_count == 0));
+}
+
 static void test_a_member_that_does_not_answer_costs_the_time_that_was_given(void **state)
 {
     struct peer_fixture *bed = *state;
@@ -737,6 +753,7 @@ int main(void)
         connected(test_other_members_can_be_asked),
         connected(test_calls_one_after_the_other_use_one_connection),
         connected(test_a_spare_call_is_freed_when_its_connection_closes),
+        connected(test_an_unused_spare_call_is_closed),
         connected(test_a_member_that_does_not_answer_costs_the_time_that_was_given),
         connected(test_urls_can_be_asked_before_there_is_a_transport),
         connected(test_a_transport_that_is_freed_ends_what_is_under_way),
