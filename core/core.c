@@ -80,7 +80,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     install_slice(core);
     batches_slice(core);
     more |= index_cache_slice(core);
-    more |= log_evict_slice(core);
+    heap_trim_slice(core);
     more |= kv_free_committed(core->kv);
     updates_carry_out(core); /* handles the proposals that the slices made */
     core_check(core);
@@ -111,7 +111,7 @@ uint64_t core_deadline(const struct core *core)
     at = earlier(at, view_deadline(core));
     at = earlier(at, install_deadline(core));
     at = earlier(at, defragment_deadline(core));
-    at = earlier(at, log_evict_deadline(core));
+    at = earlier(at, heap_trim_deadline(core));
     at = earlier(at, space_deadline(core));
     at = earlier(at, lease_expiry_deadline(core));
     at = earlier(at, lease_call_deadline(core));

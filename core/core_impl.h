@@ -67,7 +67,7 @@ struct core {
     struct elected elected;
     struct saves saves;
     struct log_read log_read;
-    struct eviction_state eviction;
+    struct heap_trim heap_trim;
     struct apply apply;
     struct {
         own_write_observer *observer;
@@ -178,9 +178,9 @@ uint64_t save_logged_ns(const struct core *core, uint64_t index); /* when it bec
 void save_stamp(struct core *core); /* adds the saves that finished since the last turn to the stats */
 void save_free(struct core *core);
 
-/* log_evict.c */
-bool log_evict_slice(struct core *core);
-uint64_t log_evict_deadline(const struct core *core);
+/* heap_trim.c */
+void heap_trim_slice(struct core *core);
+uint64_t heap_trim_deadline(const struct core *core);
 
 /* install.c */
 void install_begin(struct core *core, const struct raft_message *message);

@@ -139,12 +139,11 @@ struct log_read {
     bool out;
 };
 
-/* log_evict.c: eviction of applied entries from memory */
-struct eviction_state {
-    uint64_t index, recent; /* the applied index at the last two checks; entries up to `index` are evicted */
-    uint64_t due_ms;        /* of the next check */
-    size_t bytes;           /* the log's size in memory at the last check */
-    bool running;
+/* heap_trim.c */
+struct heap_trim {
+    uint64_t due_ms;               /* of the next check */
+    uint64_t applied, total_bytes; /* the applied index and raft_status.log_freed_bytes at the last check */
+    uint64_t busiest_bytes;        /* the most that was freed between two checks since the last trim */
 };
 
 /* apply.c */

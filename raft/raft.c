@@ -57,7 +57,7 @@ void raft_restore_entry(struct raft *r, const struct raft_entry *entry)
     }
     raft_log_append(&r->log, entry);
     r->log.saved = r->log.durable = r->log.last;
-    raft_log_trim(&r->log, r->applied);
+    raft_evict(r);
 }
 
 void raft_restore_term(struct raft *r, uint64_t index, uint64_t term)
@@ -160,7 +160,7 @@ static void log_durable(struct raft *r, struct raft_save save)
     if (index > r->log.durable) {
         r->log.durable = index;
     }
-    raft_log_trim(&r->log, r->applied);
+    raft_evict(r);
 }
 
 /* Raft thesis 10.2.1: a leader may write to its disk in parallel with its followers, but counts itself toward the
@@ -215,16 +215,9 @@ void raft_applied(struct raft *r, uint64_t index)
     raft_event(r);
     CHECK(index >= r->applied && index <= r->commit);
     r->applied = index;
-    raft_log_trim(&r->log, r->applied);
+    raft_evict(r);
     raft_leave_joint(r);
     raft_campaign_if_alone(r);
-}
-
-bool raft_evict_entries(struct raft *r, uint64_t index, size_t count)
-{
-    raft_event(r);
-    CHECK(index <= r->applied);
-    return raft_log_forget(&r->log, index, count);
 }
 
 void raft_compact(struct raft *r, uint64_t index)
@@ -362,7 +355,8 @@ struct raft_status raft_status(const struct raft *r)
                                 .transferee = r->transferee,
                                 .transfers = r->transfers,
                                 .pending_reads = r->held_reads.count + r->confirming.count + r->asked.count,
-                                .log_bytes = r->log.bytes};
+                                .log_bytes = r->log.bytes,
+                                .log_freed_bytes = r->log.freed_bytes};
 }
 
 const char *raft_role_name(enum raft_role role)

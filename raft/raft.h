@@ -97,7 +97,8 @@ void raft_durable(struct raft *r, struct raft_save save);
  * if the entries are no longer needed. */
 void raft_log_entries(struct raft *r, uint64_t from, const struct raft_entry *entries, size_t count, int error);
 
-/* Everything up to index has been applied to the state machine. */
+/* Everything up to index has been applied to the state machine. Those entries leave memory once they are durable, and
+ * on a leader once every active member has them. */
 void raft_applied(struct raft *r, uint64_t index);
 
 /* A committed change of members was applied (before raft_applied of its index): from now on it decides quorums
@@ -108,10 +109,6 @@ void raft_apply_conf_change(struct raft *r, const struct raft_conf_change *chang
  * leader proposes the entry that leaves it once this change is applied. etcd never proposes a ConfChangeV2, and etcd
  * members exit when they see one. */
 void raft_apply_conf_change_v2(struct raft *r, const struct raft_conf_change_v2 *change, struct raft_conf_state *after);
-
-/* Frees the data of at most `count` applied entries up to `index`, before the memory limit requires it. Returns true if
- * more remain. A follower that still needs them is served through a log_read. */
-bool raft_evict_entries(struct raft *r, uint64_t index, size_t count);
 
 /* Requests the index that a linearizable read must wait for. The result arrives in an update's `reads`, with the same
  * context. The caller chooses the context, and may retry with it, because a request can get lost. A follower asks its
@@ -226,18 +223,19 @@ const struct raft_conf_state *raft_conf(const struct raft *r); /* valid until th
 struct raft_status {
     uint64_t id, leader, term, vote, commit, applied, last_index, durable_index;
     enum raft_role role;
-    bool voter, learner;    /* in the applied configuration; both false = not a member */
-    bool leader_gone;       /* after raft_peer_gone; proposals fail with ERR_NO_LEADER */
-    bool installing;        /* a snapshot is being installed */
-    bool hangs;             /* a WAL sync has been pending for an election timeout */
-    bool full;              /* this member's disk is full (raft_set_full) */
-    bool degraded;          /* its disk is full, and the others are a quorum without it */
-    bool quorum_full;       /* some disks are full, and the reachable members with free space are not a quorum */
-    bool conf_is_current;   /* it leads, and has applied every configuration change in its log */
-    uint64_t transferee;    /* RAFT_NONE = no transfer in progress */
-    uint64_t transfers;     /* elections that this member saw start with a leadership transfer */
-    uint64_t pending_reads; /* read index requests without a result yet */
-    size_t log_bytes;       /* entry data in memory */
+    bool voter, learner;      /* in the applied configuration; both false = not a member */
+    bool leader_gone;         /* after raft_peer_gone; proposals fail with ERR_NO_LEADER */
+    bool installing;          /* a snapshot is being installed */
+    bool hangs;               /* a WAL sync has been pending for an election timeout */
+    bool full;                /* this member's disk is full (raft_set_full) */
+    bool degraded;            /* its disk is full, and the others are a quorum without it */
+    bool quorum_full;         /* some disks are full, and the reachable members with free space are not a quorum */
+    bool conf_is_current;     /* it leads, and has applied every configuration change in its log */
+    uint64_t transferee;      /* RAFT_NONE = no transfer in progress */
+    uint64_t transfers;       /* elections that this member saw start with a leadership transfer */
+    uint64_t pending_reads;   /* read index requests without a result yet */
+    size_t log_bytes;         /* entry data in memory */
+    uint64_t log_freed_bytes; /* entry data that has left memory since the start */
 };
 
 struct raft_status raft_status(const struct raft *r);

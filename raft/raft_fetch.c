@@ -1,10 +1,31 @@
-/* Reads entries that are no longer in memory back from the WAL. For apply they go into the log's slots; a slow
+/* Evicts entries from memory, and reads them back from the WAL. For apply they go into the log's slots; a slow
  * follower keeps its own run of them until it is sent. One read runs at a time: apply first, then the followers
  * round robin. */
 #include "base/check.h"
 #include "base/error.h"
 #include "raft/raft_impl.h"
 #include <stdlib.h>
+
+enum { EVICT_ENTRIES = 4096 }; /* at a time, so that a backlog does not hold up the event loop */
+
+/* The last entry that neither apply nor an active follower needs. */
+static uint64_t unneeded_index(const struct raft *r)
+{
+    uint64_t index = r->applied;
+    for (size_t i = 0; i < r->member_count && r->role == RAFT_LEADER; i++) {
+        const struct member *m = &r->members[i];
+        if (m->progress.id != r->id && raft_member_active(r, m) && m->progress.match < index) {
+            index = m->progress.match;
+        }
+    }
+    return index;
+}
+
+void raft_evict(struct raft *r)
+{
+    raft_log_forget(&r->log, unneeded_index(r), EVICT_ENTRIES);
+    raft_log_trim(&r->log, r->applied);
+}
 
 void fetched_clear(struct fetched *f)
 {

@@ -7,7 +7,7 @@
  *   raft_propose.c     entries into the log, forwarding
  *   raft_replicate.c   what a leader sends              step_append.c, step_append_response.c, step_heartbeat.c
  *   raft_progress.c    what a leader knows of a follower
- *   raft_fetch.c       entries read back from the WAL
+ *   raft_fetch.c       evicting entries, and reading them back from the WAL
  *   raft_commit.c, raft_quorum.c
  *   raft_read.c        read index
  *   raft_transfer.c    leadership transfer, also by a leader whose disk stalls or is full
@@ -239,6 +239,7 @@ void raft_reads_free(struct raft *r);
 /* raft_members.c */
 void raft_build_members(struct raft *r); /* after a configuration change; keeps existing progress */
 struct member *raft_member(const struct raft *r, uint64_t id);
+bool raft_member_active(const struct raft *r, const struct member *m); /* heard from within an election timeout */
 void raft_free_members(struct raft *r);
 
 /* raft_propose.c */
@@ -261,6 +262,7 @@ void progress_time(const struct raft *r, struct member *m);             /* at ea
 uint64_t progress_ack_ms(const struct raft *r, const struct member *m); /* its recent acknowledgement latency */
 
 /* raft_fetch.c */
+void raft_evict(struct raft *r); /* the entries that nobody needs, and then those over the limit */
 void fetched_clear(struct fetched *f);
 const struct raft_entry *raft_fetched(struct raft *r, struct member *m, size_t *count); /* from m's next index */
 void raft_fetched_drop_sent(struct raft *r);                                            /* after the update */

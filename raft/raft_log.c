@@ -23,6 +23,7 @@ static struct raft_entry *slot(const struct raft_log *l, uint64_t index)
 static void drop_data(struct raft_log *l, struct raft_entry *e)
 {
     l->bytes -= raft_entry_bytes(e);
+    l->freed_bytes += raft_entry_bytes(e);
     shared_unref(e->data);
     e->data = NULL;
 }
@@ -173,13 +174,12 @@ bool raft_log_fill(struct raft_log *l, const struct raft_entry *e)
     return true;
 }
 
-bool raft_log_forget(struct raft_log *l, uint64_t index, size_t count)
+void raft_log_forget(struct raft_log *l, uint64_t index, size_t count)
 {
     uint64_t to = index < l->durable ? index : l->durable;
-    for (; count > 0 && l->first <= to; count--) {
+    for (; count > 0 && l->first <= to && l->bytes > l->bytes_max / RAFT_LOG_TAIL_SHARE; count--) {
         pop(l);
     }
-    return l->first <= to;
 }
 
 void raft_log_trim(struct raft_log *l, uint64_t applied)

@@ -1,5 +1,5 @@
-/* The in-memory Raft log. It has the terms of all entries since the snapshot, and the data of as many as fit into
- * bytes_max. Evicted data is read back from the WAL when needed.
+/* The in-memory Raft log. It has the terms of all entries since the snapshot, and the data of those that are still
+ * needed, up to bytes_max. Evicted data is read back from the WAL when needed.
  *
  *     start    first        hollow_from      hollow_to             durable   saved   last
  *       |        |--- in memory --|---- evicted ---|----- in memory ----|---------|-----|
@@ -12,6 +12,10 @@
 #include "raft/terms.h"
 #include "raft/types.h"
 
+/* This fraction of bytes_max stays although nobody needs it, so that a new leader need not read the WAL for a follower
+ * that is slightly behind. */
+enum { RAFT_LOG_TAIL_SHARE = 32 };
+
 struct raft_log {
     struct raft_position start; /* the log starts after this position */
     struct terms terms;
@@ -21,6 +25,7 @@ struct raft_log {
     uint64_t hollow_from, hollow_to; /* the evicted range [from, to); empty if from == to */
     uint64_t saved, durable;
     size_t bytes, bytes_max;
+    uint64_t freed_bytes; /* all entry data that has left memory */
 };
 
 void raft_log_init(struct raft_log *l, struct raft_position start, size_t bytes_max);
@@ -42,8 +47,8 @@ const struct raft_entry *raft_log_view(const struct raft_log *l, uint64_t index,
 uint64_t raft_log_last_of_term(const struct raft_log *l, uint64_t index, uint64_t term);
 /* Restores the data of an evicted entry. False if `e` is not the entry that is expected next. */
 bool raft_log_fill(struct raft_log *l, const struct raft_entry *e);
-/* Evicts at most `count` applied entries up to `index`. Returns true if more remain. */
-bool raft_log_forget(struct raft_log *l, uint64_t index, size_t count);
+/* Evicts at most `count` applied, durable entries up to `index`, until only the tail is left. */
+void raft_log_forget(struct raft_log *l, uint64_t index, size_t count);
 /* Evicts durable entries until the log fits into bytes_max, or until no more can be evicted. */
 void raft_log_trim(struct raft_log *l, uint64_t applied);
 

@@ -80,6 +80,11 @@ void raft_free_members(struct raft *r)
     release_members(r, NULL, 0);
 }
 
+bool raft_member_active(const struct raft *r, const struct member *m)
+{
+    return m->progress.id == r->id || r->now_ms < m->heard_ms + r->election_ms;
+}
+
 bool raft_progress(const struct raft *r, uint64_t id, struct raft_progress *out)
 {
     const struct member *m = r->role == RAFT_LEADER ? raft_member(r, id) : NULL;
@@ -87,6 +92,6 @@ bool raft_progress(const struct raft *r, uint64_t id, struct raft_progress *out)
         return false;
     }
     *out = m->progress;
-    out->active = m->progress.id == r->id || r->now_ms < m->heard_ms + r->election_ms;
+    out->active = raft_member_active(r, m);
     return true;
 }

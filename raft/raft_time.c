@@ -207,6 +207,7 @@ void raft_tick(struct raft *r, uint64_t now_ms)
     if (r->role == RAFT_LEADER) {
         raft_leave_if_stalled(r);
     }
+    raft_evict(r); /* a follower may have caught up, or fallen silent */
     if (now_ms < raft_deadline(r)) {
         return;
     }

@@ -144,9 +144,10 @@ static void one_run(uint64_t seed)
             apply(&l, t, &r);
         } else if (what == 97) {
             uint64_t first = l.first, to = t->applied - random_below(&r, 3);
-            bool more = raft_log_forget(&l, to, 2);
+            size_t bytes = l.bytes, tail = l.bytes_max / RAFT_LOG_TAIL_SHARE;
+            raft_log_forget(&l, to, 2);
             uint64_t end = to < l.durable ? to : l.durable;
-            assert_int_equal(more, l.first <= end);
+            assert_int_equal(l.first > first, first <= end && bytes > tail);
             assert_in_range(l.first, first, first + 2);
             assert_true(l.first == first || l.first <= end + 1);
         } else if (what >= 98) {

@@ -1,4 +1,4 @@
-/* What of the log stays in memory when it was applied long ago. */
+/* When a member returns memory to the system. */
 #include "tests/support/core_fixture.h"
 
 #include "raft/raft.h"
@@ -30,25 +30,24 @@ static void write_much(struct core_fixture *bed, unsigned puts)
     }
 }
 
-static void test_the_log_leaves_memory_after_a_while(void **state)
+static void test_the_heap_is_trimmed_once_after_a_burst(void **state)
 {
-    enum { PUTS = 2500 };
     (void)state;
     struct core_fixture bed = {.attach = listen};
     core_fixture_open(&bed);
     core_fixture_ready(&bed);
     freed = 0;
-    write_much(&bed, PUTS);
-    core_fixture_advance(&bed, 10 * 1000);
-    assert_in_range(raft_status(bed.raft).log_bytes, PUTS * 4000, SIZE_MAX); /* for who is a little behind */
-    core_fixture_advance(&bed, 25 * 1000);
-    assert_int_equal(raft_status(bed.raft).log_bytes, 0);
+    for (int i = 0; i < 4; i++) { /* a steady load reuses its memory */
+        write_much(&bed, 2000);
+        core_fixture_advance(&bed, 15 * 1000);
+    }
+    assert_int_equal(freed, 0);
+    core_fixture_advance(&bed, 20 * 1000);
     assert_int_equal(freed, 1);
     size_t turns = core_fixture_advance(&bed, 60 * 1000);
     assert_in_range(turns, 0, 200);
-    write_much(&bed, 10); /* hardly worth a look at the heap */
+    write_much(&bed, 10); /* too little for another trim */
     core_fixture_advance(&bed, 35 * 1000);
-    assert_int_equal(raft_status(bed.raft).log_bytes, 0);
     assert_int_equal(freed, 1);
     core_fixture_close(&bed);
 }
@@ -56,7 +55,7 @@ static void test_the_log_leaves_memory_after_a_while(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_log_leaves_memory_after_a_while),
+        cmocka_unit_test(test_the_heap_is_trimmed_once_after_a_burst),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
