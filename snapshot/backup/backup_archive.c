@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define MUCH ((size_t)2 << 20) /* after a segment this large the next comes soon, so the buffers are kept */
+#define MUCH ((size_t)2 << 20) /* after a segment this large the next comes soon, so the buffer is kept */
 
 /* Above this write rate, in bytes per second, segments are not compressed, because the member needs its CPU. */
 #define PACKED_A_SECOND ((uint64_t)4 << 20)
@@ -21,7 +21,6 @@
 void backup_archive_free(struct backup_archive *a)
 {
     wal_excerpt_free(&a->excerpt);
-    buffer_free(&a->packed);
 }
 
 /* --- finding the end of the archive ------------------------------------------------------------------------------- */
@@ -158,14 +157,14 @@ static int put(struct backup_archive *a, uint32_t proof_before, const struct bac
                                      .revision = count > 0 ? moments[count - 1].revision : a->revision,
                                      .time_s = count > 0 ? moments[count - 1].time_s : a->time_s};
     struct backup_moment *all = with_start(a, moments, &count);
-    const struct backup_content content = {.segment = {.data = (uint8_t *)(uintptr_t)x->segment.data,
-                                                       .len = x->segment.len,
-                                                       .capacity = x->segment.len + WAL_EXCERPT_SPARE},
-                                           .plain = !is_packed(x->segment, segment.time_s - a->time_s),
-                                           .before_term = x->before.term != 0 ? x->before.term : a->last.term,
-                                           .moments = all,
-                                           .count = count};
-    int error = backup_segment_put(a->store, &segment, &content, &a->packed);
+    struct backup_content content = {.segment = {.data = (uint8_t *)(uintptr_t)x->segment.data,
+                                                 .len = x->segment.len,
+                                                 .capacity = x->segment.len + WAL_EXCERPT_SPARE},
+                                     .plain = !is_packed(x->segment, segment.time_s - a->time_s),
+                                     .before_term = x->before.term != 0 ? x->before.term : a->last.term,
+                                     .moments = all,
+                                     .count = count};
+    int error = backup_segment_put(a->store, &segment, &content);
     free(all);
     if (error == 0) {
         go_to_segment(a, &segment);

@@ -39,9 +39,8 @@ struct backup_archive {
     /* private */
     struct backup_moment skipped; /* the end of the last gap that this member had to skip */
     struct wal_excerpt excerpt;   /* its buffer is reused while the write rate is high */
-    struct buffer packed;
 };
-void backup_archive_free(struct backup_archive *a); /* frees the buffers; `a` remains usable */
+void backup_archive_free(struct backup_archive *a); /* frees the buffer; `a` remains usable */
 
 /* Finds where the archive ends, and sets `need`. Entries above `committed` may still be replaced, so they cannot prove
  * divergence. */

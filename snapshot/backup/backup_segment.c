@@ -18,7 +18,7 @@
 #define NOTES_VERSION 1
 #define SEGMENT_MAX ((unsigned long long)256 << 20)
 
-enum { FRAME_HEAD = 8, NOTES_HEAD = 16, NOTES_MOMENT = 24 };
+enum { FRAME_HEAD = 8, NOTES_HEAD = 16, NOTES_MOMENT = 24, PIECE_BYTES = 64 << 10 };
 
 /* --- names -------------------------------------------------------------------------------------------------------- */
 
@@ -69,6 +69,11 @@ void backup_content_free(struct backup_content *content)
     *content = (struct backup_content){0};
 }
 
+static size_t smaller(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
 static void append_le64(struct buffer *out, uint64_t v)
 {
     put_le64(buffer_reserve(out, 8), v);
@@ -91,46 +96,115 @@ static void append_notes(const struct backup_content *content, struct buffer *ou
     buffer_free(&notes);
 }
 
-static struct bytes pack(const struct backup_content *content, struct buffer *out)
+/* Compresses and encrypts a segment piece by piece. The result overwrites the pieces that were already read, so that
+ * memory holds the segment only once. */
+struct encoder {
+    ZSTD_CCtx *compressor;     /* NULL = uncompressed */
+    struct age_sealer *sealer; /* NULL = unencrypted */
+    struct buffer compressed;  /* of one piece */
+    struct buffer *waiting;    /* encoded bytes that have no place in the segment's buffer yet */
+};
+
+/* The frame must state its content's size, because backup_content_unpack needs it. */
+static ZSTD_CCtx *compressor_new(size_t bytes)
 {
     ZSTD_CCtx *context = ZSTD_createCCtx();
-    size_t capacity = ZSTD_compressBound(content->segment.len);
     CHECK(context != NULL && !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, LEVEL)) &&
-          !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1)));
-    size_t len =
-        ZSTD_compress2(context, buffer_reserve(out, capacity), capacity, content->segment.data, content->segment.len);
-    CHECK(!ZSTD_isError(len), "%s", ZSTD_getErrorName(len));
-    out->len += len;
-    ZSTD_freeCCtx(context);
-    append_notes(content, out);
-    return buffer_bytes(out);
+          !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1)) &&
+          !ZSTD_isError(ZSTD_CCtx_setPledgedSrcSize(context, bytes)));
+    return context;
 }
 
-/* Appends the trailer in place. WAL readers stop at its eight zeroes; the final length lets kedge find the moments. */
-static struct bytes end_plain(const struct backup_content *content)
+static void emit(struct encoder *e, struct bytes part)
 {
-    struct buffer all = content->segment;
-    append_le64(&all, 0);
-    append_notes(content, &all);
-    append_le64(&all, content->segment.len);
-    CHECK(all.data == content->segment.data, "the segment's buffer must have spare capacity for the trailer");
-    return buffer_bytes(&all);
-}
-
-struct bytes backup_content_pack(const struct backup_content *content, const struct age_recipients *recipients,
-                                 struct buffer *out)
-{
-    struct buffer packed = {0};
-    struct bytes inside = content->plain ? end_plain(content) : pack(content, recipients->count == 0 ? out : &packed);
-    if (recipients->count > 0) {
-        struct age_sealer *sealer = age_sealer_new(recipients, out);
-        age_sealer_add(sealer, inside, out);
-        age_sealer_end(sealer, out);
-        age_sealer_free(sealer);
-        inside = buffer_bytes(out);
+    if (e->sealer != NULL) {
+        age_sealer_add(e->sealer, part, e->waiting);
+    } else {
+        buffer_append(e->waiting, part.data, part.len);
     }
-    buffer_free(&packed);
-    return inside;
+}
+
+/* zstd copies what it needs later, so the piece may be overwritten afterwards. */
+static void emit_compressed(struct encoder *e, struct bytes piece, ZSTD_EndDirective directive)
+{
+    ZSTD_inBuffer in = {.src = piece.data, .size = piece.len};
+    size_t left;
+    do {
+        ZSTD_outBuffer out = {.dst = buffer_reserve(&e->compressed, PIECE_BYTES), .size = PIECE_BYTES};
+        left = ZSTD_compressStream2(e->compressor, &out, &in, directive);
+        CHECK(!ZSTD_isError(left), "%s", ZSTD_getErrorName(left));
+        emit(e, bytes_of(out.dst, out.pos));
+    } while (in.pos < in.size || (directive == ZSTD_e_end && left > 0));
+}
+
+/* Returns how many encoded bytes are at the start of `segment`. The others are still waiting. */
+static size_t encode_in_place(struct encoder *e, const struct buffer *segment)
+{
+    size_t placed = 0;
+    if (e->compressor == NULL && e->sealer == NULL) {
+        return segment->len;
+    }
+    for (size_t read = 0; read < segment->len;) {
+        struct bytes piece = bytes_of(segment->data + read, smaller(segment->len - read, PIECE_BYTES));
+        if (e->compressor != NULL) {
+            emit_compressed(e, piece, ZSTD_e_continue);
+        } else {
+            emit(e, piece);
+        }
+        read += piece.len;
+        size_t len = smaller(e->waiting->len, read - placed);
+        if (len > 0) {
+            memcpy(segment->data + placed, e->waiting->data, len);
+            buffer_consume(e->waiting, len);
+            placed += len;
+        }
+    }
+    return placed;
+}
+
+/* In an uncompressed segment, WAL readers stop at the eight zeroes, and the final length lets kedge find the moments. */
+static void emit_trailer(struct encoder *e, const struct backup_content *content)
+{
+    struct buffer trailer = {0};
+    if (content->plain) {
+        append_le64(&trailer, 0);
+        append_notes(content, &trailer);
+        append_le64(&trailer, content->segment.len);
+    } else {
+        emit_compressed(e, bytes_str(""), ZSTD_e_end);
+        append_notes(content, &trailer);
+    }
+    emit(e, buffer_bytes(&trailer));
+    buffer_free(&trailer);
+    if (e->sealer != NULL) {
+        age_sealer_end(e->sealer, e->waiting);
+    }
+}
+
+struct bytes backup_content_pack(struct backup_content *content, const struct age_recipients *recipients,
+                                 struct buffer *scratch)
+{
+    const struct buffer *segment = &content->segment;
+    scratch->len = 0;
+    struct encoder e = {.compressor = content->plain ? NULL : compressor_new(segment->len),
+                        .sealer = recipients->count == 0 ? NULL : age_sealer_new(recipients, scratch),
+                        .waiting = scratch};
+    size_t placed = encode_in_place(&e, segment);
+    emit_trailer(&e, content);
+    ZSTD_freeCCtx(e.compressor);
+    age_sealer_free(e.sealer);
+    buffer_free(&e.compressed);
+    if (scratch->len <= segment->capacity - placed) {
+        memcpy(segment->data + placed, scratch->data, scratch->len);
+        return bytes_of(segment->data, placed + scratch->len);
+    }
+    if (placed > 0) { /* a long table of times does not fit */
+        buffer_reserve(scratch, placed);
+        memmove(scratch->data + placed, scratch->data, scratch->len);
+        memcpy(scratch->data, segment->data, placed);
+        scratch->len += placed;
+    }
+    return buffer_bytes(scratch);
 }
 
 /* Parses the skippable frame. A frame of a later version is read as this version. */
@@ -188,16 +262,17 @@ const char *backup_content_unpack(struct bytes packed, bool plain, struct backup
 
 /* --- the target --------------------------------------------------------------------------------------------------- */
 
-int backup_segment_put(struct backup_store *store, struct backup_segment *segment, const struct backup_content *content,
-                       struct buffer *scratch)
+int backup_segment_put(struct backup_store *store, struct backup_segment *segment, struct backup_content *content)
 {
-    scratch->len = 0;
-    struct bytes stored = backup_content_pack(content, &store->recipients, scratch);
+    struct buffer scratch = {0};
+    struct bytes stored = backup_content_pack(content, &store->recipients, &scratch);
     segment->sealed = store->recipients.count > 0;
     segment->plain = content->plain;
     segment->crc = crc32c(0, stored.data, stored.len);
     backup_segment_name(segment);
-    return backup_store_result(store, store->target->ops->put(store->target, segment->name, stored));
+    int error = store->target->ops->put(store->target, segment->name, stored);
+    buffer_free(&scratch);
+    return backup_store_result(store, error);
 }
 
 static int fail(struct backup_store *store, const struct backup_segment *segment, int error, const char *why)

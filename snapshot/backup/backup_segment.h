@@ -48,7 +48,7 @@ bool backup_segment_parse(const char *name, struct backup_segment *out); /* fals
 
 /* The decoded content of a segment. A zeroed struct is empty. */
 struct backup_content {
-    struct buffer segment; /* if uncompressed, with spare capacity for the trailer */
+    struct buffer segment; /* spare capacity saves backup_content_pack a copy */
     bool plain;            /* uncompressed */
     uint64_t before_term;  /* the term of the entry before the segment; 0 = unknown */
     struct backup_moment *moments;
@@ -56,10 +56,8 @@ struct backup_content {
 };
 void backup_content_free(struct backup_content *content);
 
-/* Names and writes a segment, encrypted if the store has recipients. scratch: a reusable buffer for the compressed
- * data; the caller frees it. */
-int backup_segment_put(struct backup_store *store, struct backup_segment *segment, const struct backup_content *content,
-                       struct buffer *scratch);
+/* Names and writes a segment, encrypted if the store has recipients. Overwrites the bytes of content->segment. */
+int backup_segment_put(struct backup_store *store, struct backup_segment *segment, struct backup_content *content);
 /* Reads and decodes a segment. `keys` may be NULL unless it is encrypted. Returns 0, ERR_CORRUPT_DATA,
  * ERR_PERMISSION_DENIED if no key decrypts it, or the target's error. */
 int backup_segment_get(struct backup_store *store, const struct backup_segment *segment, const struct age_keys *keys,
@@ -68,9 +66,10 @@ int backup_segment_get(struct backup_store *store, const struct backup_segment *
 /* Compares the file with the CRC in its name; needs no key. ERR_CORRUPT_DATA, or the target's error. */
 int backup_segment_check(struct backup_store *store, const struct backup_segment *segment);
 
-/* Encode and decode a segment in memory. The encoded result is in *out, or in the content's own buffer. */
-struct bytes backup_content_pack(const struct backup_content *content, const struct age_recipients *recipients,
-                                 struct buffer *out);
+/* Encodes a segment in place: it overwrites the bytes of content->segment, but never reallocates that buffer. The result
+ * is there if it fits, and otherwise in *scratch, which the caller frees. */
+struct bytes backup_content_pack(struct backup_content *content, const struct age_recipients *recipients,
+                                 struct buffer *scratch);
 const char *backup_content_unpack(struct bytes packed, bool plain,
                                   struct backup_content *out); /* NULL, or what is wrong */
 

@@ -397,13 +397,13 @@ static void test_a_piece_is_known_by_its_name_alone(void **state)
 }
 
 /* Excerpts leave room behind them; here it is the test's own. */
-static struct bytes pack_again(const struct backup_content *content, struct bytes segment, struct buffer *out)
+static struct bytes pack_again(struct backup_content *content, struct bytes segment, struct buffer *out)
 {
     static const struct age_recipients nobody;
     memcpy(content->segment.data, segment.data, segment.len);
-    out->len = 0;
     struct bytes packed = backup_content_pack(content, &nobody, out);
     if (packed.data != out->data) {
+        out->len = 0;
         buffer_append(out, packed.data, packed.len);
     }
     return buffer_bytes(out);

@@ -158,8 +158,7 @@ static void test_a_piece_of_the_log_that_cannot_be_read_is_not_damaged(void **st
     struct buffer packed = {0};
     struct age_keys keys;
     buffer_append(&content.segment, "some entries", 12);
-    backup_content_pack(&content, &(struct age_recipients){0}, &packed);
-    seal(buffer_bytes(&packed), &keys, &t.content);
+    seal(backup_content_pack(&content, &(struct age_recipients){0}, &packed), &keys, &t.content);
     t.fails_at = 1;
     assert_int_equal(backup_segment_get(&store, &chunk, &keys, &back), ERR_IO);
     t.fails_at = 0;
