@@ -33,7 +33,9 @@ enum { WAL_FS_BLOCK = 4096 };
 /* An open file. Each implementation embeds this as the first field of its own struct. */
 struct wal_file {
     const struct wal_fs *fs;
-    bool large_entries; /* a hint from the writer of a WAL_FS_APPEND file; it never changes what the file holds */
+    /* The average size of recent entries: a hint from the writer of a WAL_FS_APPEND file. It never changes what the file
+ * holds. */
+    size_t entry_bytes;
 };
 
 struct wal_fs {

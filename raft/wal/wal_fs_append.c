@@ -2,12 +2,20 @@
 #include "raft/wal/wal_fs_append.h"
 
 #include "base/check.h"
+#include "base/os/disk_traits.h"
 #include "raft/wal/wal_fs.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+/* Limits on the average size of recent entries (storage.md "Bytes written"). */
+enum {
+    SMALL_ENTRY_BYTES = 2 << 10,     /* smaller ones are written in whole blocks, which is fastest */
+    ZEROES_BELOW = 4 << 10,          /* where zeroes save only the write of an extent */
+    JOURNAL_ZEROES_BELOW = 32 << 10, /* where they save a commit of the journal, with a flush of its own */
+};
 
 /* --- the descriptor ----------------------------------------------------------------------------------------------- */
 
@@ -45,6 +53,14 @@ static size_t sector_bytes(int fd)
     (void)fd;
 #endif
     return WAL_FS_BLOCK;
+}
+
+static void inspect_disk(struct wal_fs_append *a, int fd)
+{
+    size_t physical = disk_physical_sector_bytes(fd);
+    a->sector = sector_bytes(fd);
+    a->physical_sector = physical >= a->sector && WAL_FS_BLOCK % physical == 0 ? physical : WAL_FS_BLOCK;
+    a->zeroes_below_bytes = disk_journals_extents(fd) ? JOURNAL_ZEROES_BELOW : ZEROES_BELOW;
 }
 
 static int write_blocks(struct wal_fs_append *a, int fd, size_t from, size_t to)
@@ -93,7 +109,9 @@ static int move_window(struct wal_fs_append *a, int fd, uint64_t to)
     if (a->window == NULL) {
         a->window = aligned_alloc(WAL_FS_BLOCK, WAL_FS_WINDOW);
         CHECK(a->window != NULL);
-        a->sector = sector_bytes(fd);
+    }
+    if (a->sector == 0) {
+        inspect_disk(a, fd);
     }
     CHECK(to < end);
     a->at = to;
@@ -139,18 +157,24 @@ static bool in_window(const struct wal_fs_append *a, uint64_t offset)
     return a->window != NULL && a->at <= offset && offset < a->at + a->len;
 }
 
+static size_t round_up(size_t bytes, size_t unit)
+{
+    return (bytes + unit - 1) / unit * unit;
+}
+
 /* Writes the changed bytes from..to of the window. */
 static int write_changed(struct wal_fs_append *a, int fd, size_t from, size_t to)
 {
-    /* The kernel would fill the rest of a new block with zeroes anyway, in a request of its own. */
-    size_t block_end = (to + WAL_FS_BLOCK - 1) / WAL_FS_BLOCK * WAL_FS_BLOCK;
-    if (a->large_entries) {
-        return write_blocks(a, fd, from / a->sector * a->sector, block_end);
+    bool small = a->entry_bytes < SMALL_ENTRY_BYTES;
+    size_t first_unit = small ? WAL_FS_BLOCK : a->sector, last_unit = small ? WAL_FS_BLOCK : a->physical_sector;
+    size_t begin = from / first_unit * first_unit;
+    if (a->entry_bytes >= a->zeroes_below_bytes) {
+        /* The kernel would fill the rest of a new block with zeroes anyway, in a request of its own. */
+        return write_blocks(a, fd, begin, round_up(to, WAL_FS_BLOCK));
     }
-    /* Whole blocks are fastest: a device with larger physical sectors must read one to change a part of it. */
-    size_t end = a->fresh ? a->len : block_end;
+    size_t end = a->fresh ? a->len : round_up(to, last_unit);
     a->fresh = false;
-    return write_blocks(a, fd, from / WAL_FS_BLOCK * WAL_FS_BLOCK, end);
+    return write_blocks(a, fd, begin, end);
 }
 
 static int write_all(struct wal_fs_append *a, int fd, struct parts parts, uint64_t offset, uint64_t end)

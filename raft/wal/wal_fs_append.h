@@ -19,12 +19,16 @@ enum { WAL_FS_WINDOW = 256 << 10 };
 /* Zero it before use. Like the file, it is used by one thread at a time. */
 struct wal_fs_append {
     bool direct, refused; /* the descriptor has O_DIRECT set; the file system does not support O_DIRECT */
-    bool large_entries;   /* set by the caller before a write (wal_file.large_entries) */
     bool fresh;           /* the window has not been written to its end */
-    size_t sector;        /* the alignment that direct writes need; set with the window */
+    size_t entry_bytes;   /* set by the caller before a write (wal_file.entry_bytes) */
     uint8_t *window;      /* NULL = none yet */
     size_t len;           /* the window's length, in whole blocks */
     uint64_t at;          /* the window's file offset, a multiple of WAL_FS_WINDOW */
+
+    /* Set with the first window. */
+    size_t sector;             /* the alignment that direct writes need */
+    size_t physical_sector;    /* the device must read one to change a part of it */
+    size_t zeroes_below_bytes; /* larger entries go without zeroes */
 };
 
 /* Returns true if it handled the write, with 0 or a negative errno value in *error. Returns false if the write extends

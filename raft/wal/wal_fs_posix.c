@@ -162,7 +162,7 @@ static int posix_write(struct wal_file *file, struct iovec *iov, size_t count, u
 {
     struct posix_file *posix = (struct posix_file *)file;
     int error;
-    posix->append.large_entries = file->large_entries;
+    posix->append.entry_bytes = file->entry_bytes;
     if (posix->appended && wal_fs_append(&posix->append, posix->fd, iov, count, offset, &error)) {
         return error;
     }

@@ -188,7 +188,7 @@ struct wal {
     struct wal_part *parts;
     size_t part_count, part_capacity;
     uint64_t waiting_bytes;
-    uint64_t recent_entry_bytes;    /* a decaying sum of entry sizes, for wal_file.large_entries */
+    uint64_t recent_entry_bytes;    /* a decaying sum of entry sizes, for wal_file.entry_bytes */
     _Atomic uint64_t written_bytes; /* any thread reads it */
     struct iovec *iov;
     size_t iov_capacity;

@@ -283,7 +283,7 @@ int wal_write_waiting(struct wal *w, struct wal_file *file)
         const uint8_t *data = part->data != NULL ? part->data : w->staged.data + part->staged_at;
         w->iov[i] = (struct iovec){.iov_base = (void *)(uintptr_t)data, .iov_len = part->len};
     }
-    file->large_entries = w->recent_entry_bytes / RECENT_ENTRIES >= WAL_FS_BLOCK;
+    file->entry_bytes = (size_t)(w->recent_entry_bytes / RECENT_ENTRIES);
     int error = w->fs->write(file, w->iov, w->part_count, w->offset);
     w->offset += w->waiting_bytes;
     atomic_fetch_add_explicit(&w->written_bytes, w->waiting_bytes, memory_order_relaxed);

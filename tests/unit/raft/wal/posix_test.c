@@ -1,5 +1,6 @@
 /* The log on real files. */
 #include "base/error.h"
+#include "base/os/disk_traits.h"
 #include "base/random.h"
 #include "raft/wal/snap_file.h"
 #include "raft/wal/wal.h"
@@ -236,7 +237,8 @@ static void test_what_is_appended_in_pieces_of_any_size_is_what_the_file_holds(v
             size_t bytes =
                 seed % 3 == 0 && random_below(&random, 40) == 0 ? FILE_BYTES / 8 : 1 + random_below(&random, most);
             bytes = at + bytes < FILE_BYTES ? bytes : FILE_BYTES - at;
-            file->large_entries = seed > 20 || (seed > 10 && random_below(&random, 4) != 0);
+            static const size_t hints[] = {100, 3000, 5000, 100000}; /* one for each way to write */
+            file->entry_bytes = hints[seed > 16 ? random_below(&random, 4) : seed % 4];
             append_random(&random, file, expected, at, bytes);
             at += bytes;
             if (random_below(&random, 20) == 0) {
@@ -325,12 +327,14 @@ static void test_only_small_entries_are_followed_by_zeroes(void **state)
     struct wal_file *file = open_appended(path);
     assert_int_equal(file->fs->allocate(file, 0, FILE_BYTES), 0);
     int fd = open(path, O_RDWR | O_CLOEXEC);
-    file->large_entries = true;
+    file->entry_bytes = 32 << 10;
     assert_true(write_covers(file, fd, 0, 10000, 9999));
     assert_false(write_covers(file, fd, 10000, 10000, 5 * WAL_FS_BLOCK));
-    file->large_entries = false;
+    file->entry_bytes = 100;
     assert_true(write_covers(file, fd, 20000, 100, WAL_FS_WINDOW - 1));
     assert_false(write_covers(file, fd, 20100, 100, WAL_FS_WINDOW - 1));
+    file->entry_bytes = 5000;
+    assert_int_equal(write_covers(file, fd, WAL_FS_WINDOW, 5000, 2 * WAL_FS_WINDOW - 1), disk_journals_extents(fd));
     close(fd);
     file->fs->close(file);
 }
@@ -339,7 +343,7 @@ static bool last_hint;
 
 static int write_noting_hint(struct wal_file *file, struct iovec *iov, size_t count, uint64_t offset)
 {
-    last_hint = file->large_entries;
+    last_hint = file->entry_bytes >= WAL_FS_BLOCK;
     return wal_fs_posix()->write(file, iov, count, offset);
 }
 
