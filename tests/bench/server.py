@@ -22,6 +22,7 @@ BIN = os.path.join(ROOT, os.environ.get("KEDGE_BIN", "build"))
 LOAD = os.path.join(BIN, "bench", "load")
 PROGRAMS = {"kedge": os.path.join(BIN, "kedge"), "etcd": os.path.join(ROOT, "build/interop/bin/etcd")}
 WORKLOADS = os.path.join(ROOT, "build/interop/bin/workloads")
+MEMBERS = ("m0", "m1", "m2")  # of a cluster; each has a directory with its name
 
 
 LIBC, PR_SET_PDEATHSIG = ctypes.CDLL(None), 1
@@ -99,7 +100,7 @@ class MeasuredCluster(Cluster):
         os.makedirs(folder, exist_ok=True)
         super().__init__(identity=certificates.client_flags(authority) if authority else (), members=[
             Server(kind, os.path.join(folder, name), name, pair, False, [f.replace("{name}", name) for f in flags], authority,
-                   program) for name, pair in zip(("m0", "m1", "m2"), ports)])
+                   program) for name, pair in zip(MEMBERS, ports)])
         self.start(wait=math.inf)
 
     def post(self, path, body):
