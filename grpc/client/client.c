@@ -442,6 +442,7 @@ struct client_call *client_open(struct client *c, const char *path, const struct
     call->path = arena_printf(&call->arena, "%s", path);
     call->metadata = copy_metadata(&call->arena, options->metadata, options->metadata_count);
     call->reader.limit = c->options.max_receive_bytes;
+    call->whole_bytes = options->whole_bytes;
     call->deadline.fire = on_deadline;
     list_init(&call->node);
     outgoing_init(&call->out);

@@ -138,6 +138,9 @@ bool client_no_grpc_endpoint(const struct client *client);
 struct client_handler {
     /* Delivers one message, without its length prefix. The bytes are valid until the function returns. May be NULL. */
     void (*on_message)(struct client_call *call, struct bytes message);
+    /* Replaces on_message for a long message (whole_bytes), and delivers it as it arrives. `offset` is the piece's
+     * position in the message's `length` bytes. The call may end before the last piece. */
+    void (*on_piece)(struct client_call *call, struct bytes piece, size_t offset, size_t length);
     /* Called when the response headers arrive. For Watch, this means that the stream was accepted. May be NULL. */
     void (*on_headers)(struct client_call *call);
     /* Called when the call is writable again after client_writable returned false. May be NULL. */
@@ -150,7 +153,8 @@ struct client_call_options {
     uint64_t timeout_ms;                    /* 0 = none; sent as grpc-timeout and also enforced locally */
     const struct client_metadata *metadata; /* in addition to the client's metadata */
     size_t metadata_count;
-    void *state; /* returned by client_call_state */
+    size_t whole_bytes; /* an uncompressed message above this size may go to on_piece; 0 = none does */
+    void *state;        /* returned by client_call_state */
 };
 
 /* Starts a call of the method at `path` ("/etcdserverpb.KV/Range"). Never returns NULL: on_end reports failures, in a

@@ -99,6 +99,8 @@ struct client_call {
     uint64_t deadline_ms; /* 0 = none */
     struct outgoing out;
     struct frame_reader reader;
+    size_t whole_bytes; /* as in client_call_options */
+    size_t pieces_left; /* bytes of the current message that on_piece has not got yet */
     struct buffer backlog;
     size_t backlog_read; /* bytes at its start that were delivered */
     bool half_close, deferred, held, was_full, ended, in_callback, headers_delivered;

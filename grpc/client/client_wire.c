@@ -29,13 +29,50 @@ static void widen(struct client_call *call)
     }
 }
 
+static bool comes_in_pieces(const struct client_call *call)
+{
+    const struct frame_reader *reader = &call->reader;
+    return call->whole_bytes != 0 && reader->in_message && reader->head[0] == 0 && reader->length > call->whole_bytes;
+}
+
+static void deliver_piece(struct client_call *call, struct bytes piece)
+{
+    const size_t length = call->reader.length, offset = length - call->pieces_left;
+    call->pieces_left -= piece.len;
+    if (piece.len > 0) {
+        call->handler->on_piece(call, piece, offset, length);
+    }
+}
+
+/* Takes the message over from the reader, which has its first bytes. */
+static void begin_pieces(struct client_call *call)
+{
+    client_answered(call);
+    call->pieces_left = call->reader.length;
+    deliver_piece(call, buffer_bytes(&call->reader.body));
+    frame_free(&call->reader);
+}
+
 /* Delivers messages until the call is held or ends. Returns the input that a held call has left. */
 static struct bytes read_messages(struct client_call *call, struct bytes in)
 {
     while (!call->ended && !call->held) {
+        if (call->pieces_left > 0) {
+            const struct bytes piece = bytes_of(in.data, in.len < call->pieces_left ? in.len : call->pieces_left);
+            in = bytes_skip(in, piece.len);
+            deliver_piece(call, piece);
+            if (call->pieces_left > 0) {
+                break;
+            }
+            continue;
+        }
         struct bytes message;
         bool compressed;
         enum frame_result result = frame_read(&call->reader, &in, &message, &compressed);
+        if (result == FRAME_MORE && comes_in_pieces(call)) {
+            begin_pieces(call);
+            break;
+        }
         if (result == FRAME_MORE) {
             widen(call);
             break;

@@ -7,6 +7,14 @@
 
 #define LOST_TEXT "etcdserver: request was forwarded to a member that no longer serves, and may have been applied"
 #define MOVED_TEXT "etcdserver: the stream has moved to another member, open it again"
+#define BUSY_TEXT "etcdserver: this member forwards too many large responses, ask another member"
+
+/* Longer responses are passed on as they arrive. A stream can end within one, so its limit is above common sizes. */
+#define UNARY_WHOLE_BYTES ((size_t)64 << 10)
+#define STREAM_WHOLE_BYTES ((size_t)4 << 20)
+/* Such a response holds up to two windows: one that the client is reading, and the next. */
+#define HELD_BYTES ((size_t)2 * FORWARD_WINDOW_BYTES)
+#define ALL_HELD_BYTES ((size_t)256 << 20)
 
 /* It lives in the arena of the client's call. */
 struct forwarded_call {
@@ -14,7 +22,8 @@ struct forwarded_call {
     struct list node;
     struct forwarding *forwarding;
     struct forward_target *target;
-    int refusal; /* with which this member's service has ended the call; 0 if it has not seen it */
+    int refusal;       /* with which this member's service has ended the call; 0 if it has not seen it */
+    size_t held_bytes; /* its part of forwarding.held_bytes */
 };
 
 static struct forward_target *target_for(struct forwarding *forwarding, const struct call *call)
@@ -119,6 +128,25 @@ static bool on_response(struct passage *p, struct arena *arena, struct bytes *me
     return true;
 }
 
+/* Only a Range is refused, because its client loses nothing by repeating it. */
+static bool on_long_response(struct passage *p, size_t length)
+{
+    struct forwarded_call *f = container_of(p, struct forwarded_call, passage);
+    const size_t bytes = length < HELD_BYTES ? length : HELD_BYTES;
+    if (p->call->route->kind != CALL_UNARY) {
+        return true;
+    }
+    if (f->forwarding->held_bytes + bytes > ALL_HELD_BYTES &&
+        p->call->route->request == &etcdserverpb__range_request__descriptor) {
+        list_remove(&f->node);
+        passage_finish(p, GRPC_UNAVAILABLE, BUSY_TEXT);
+        return false;
+    }
+    f->held_bytes = bytes;
+    f->forwarding->held_bytes += bytes;
+    return true;
+}
+
 /* A call is sent again only if the target certainly did not carry it out. */
 static void on_end(struct passage *p, enum grpc_code code, const char *text)
 {
@@ -140,7 +168,9 @@ static void on_end(struct passage *p, enum grpc_code code, const char *text)
 
 static void on_cancel(struct passage *p)
 {
-    list_remove(&container_of(p, struct forwarded_call, passage)->node);
+    struct forwarded_call *f = container_of(p, struct forwarded_call, passage);
+    list_remove(&f->node);
+    f->forwarding->held_bytes -= f->held_bytes;
 }
 
 /* --- the services' hooks ------------------------------------------------------------------------------------------ */
@@ -154,7 +184,7 @@ static bool may_forward(struct services_forwarder *hooks, const struct call *cal
 static bool take(struct services_forwarder *hooks, struct call *call, int refusal)
 {
     static const struct passage_hooks passage_hooks = {
-        .on_response = on_response, .on_end = on_end, .on_cancel = on_cancel};
+        .on_response = on_response, .on_long_response = on_long_response, .on_end = on_end, .on_cancel = on_cancel};
     if ((forward_rules(call) & (refusal == 0 ? FORWARD_ON_ARRIVAL : FORWARD_ON_REFUSAL)) == 0 ||
         !may_forward(hooks, call)) {
         return false;
@@ -163,6 +193,9 @@ static bool take(struct services_forwarder *hooks, struct call *call, int refusa
     f->forwarding = container_of(hooks, struct forwarding, hooks);
     f->refusal = refusal;
     passage_init(&f->passage, call, &passage_hooks);
+    if ((forward_rules(call) & FORWARD_OWN_ID) == 0) {
+        f->passage.whole_bytes = call->route->kind == CALL_UNARY ? UNARY_WHOLE_BYTES : STREAM_WHOLE_BYTES;
+    }
     dispatch(f);
     return true;
 }
@@ -220,7 +253,7 @@ static void move_streams(struct forwarding *forwarding)
 static bool on_round(struct forward_targets *targets)
 {
     struct forwarding *forwarding = container_of(targets, struct forwarding, targets);
-    if (forwarding->hooks.active && !forwarding->catching_up) {
+    if (forwarding->hooks.active && !forwarding->catching_up && !forwarding->services->starting) {
         forwarding->catch_up = (struct core_request){.done = caught_up, .owner = forwarding};
         forwarding->catching_up = core_barrier(forwarding->services->core, &forwarding->catch_up) == 0;
     }

@@ -16,6 +16,7 @@ struct forwarding {
     struct core_request catch_up;   /* a linearizable read, which shows that this member has recovered */
     bool catching_up;
     struct list waiting, running; /* of forwarded_call.node */
+    size_t held_bytes;            /* the memory that the long unary responses may use */
 };
 
 void forwarding_start(struct forwarding *forwarding, struct services *services, struct peers *peers,

@@ -9,8 +9,7 @@
 #include <stdlib.h>
 
 #define PROBE_MS 250
-#define SEARCH_ROUNDS 8         /* calls wait no longer for the first permit */
-#define WINDOW_BYTES (1u << 20) /* also what this member buffers for a client that stops reading a stream */
+#define SEARCH_ROUNDS 8 /* calls wait no longer for the first permit */
 
 static struct loop *loop_of(const struct forward_targets *targets)
 {
@@ -45,7 +44,7 @@ static void open_client(struct forward_target *target)
     }
     if (count > 0) {
         const struct client_options options = {
-            .endpoints = urls, .shared_tls = peers->tls, .window_bytes = WINDOW_BYTES, .fail_fast = true};
+            .endpoints = urls, .shared_tls = peers->tls, .window_bytes = FORWARD_WINDOW_BYTES, .fail_fast = true};
         target->client = client_new(peers->member->loop, &options);
         target->ready = true;
     }

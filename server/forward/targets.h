@@ -9,6 +9,8 @@
 #include "server/cluster/peers.h"
 #include "server/forward/permits.h"
 
+#define FORWARD_WINDOW_BYTES (1u << 20) /* also what this member buffers for a client that stops reading a stream */
+
 struct forward_target {
     struct list node;
     struct forward_targets *targets;

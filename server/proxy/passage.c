@@ -1,6 +1,9 @@
 /* Passes one gRPC call on to another server. */
 #include "server/proxy/passage.h"
 
+#include "grpc/call_counts.h"
+#include "grpc/frame.h"
+
 static void cancel_upstream(struct passage *p)
 {
     struct client_call *upstream = p->upstream;
@@ -13,13 +16,87 @@ static void cancel_upstream(struct passage *p)
 void passage_finish(struct passage *p, enum grpc_code code, const char *text)
 {
     cancel_upstream(p);
-    if (code != GRPC_OK || p->call->route->kind != CALL_UNARY) {
+    if (p->source.read != NULL) {
+        call_source_ready(p->call); /* the source reports the failure */
+    } else if (code != GRPC_OK || p->call->route->kind != CALL_UNARY) {
         call_finish(p->call, code, text);
     } else if (p->responded) {
         call_reply_encoded(p->call, p->response, false);
     } else {
         call_finish(p->call, GRPC_INTERNAL, "the member ended the call without a response");
     }
+}
+
+/* --- long responses ----------------------------------------------------------------------------------------------- */
+
+static ssize_t read_piece(struct call_source *source, uint8_t *out, size_t cap)
+{
+    struct passage *p = container_of(source, struct passage, source);
+    if (p->piece_read == p->piece.len && p->upstream != NULL) {
+        p->piece.len = p->piece_read = 0;
+        p->reading = true;
+        client_hold(p->upstream, false);
+        p->reading = false;
+    }
+    const size_t left = p->piece.len - p->piece_read, n = left < cap ? left : cap;
+    if (n == 0) {
+        return p->upstream == NULL ? ERR_TIMEOUT_DUE_TO_CONNECTION_LOST : 0;
+    }
+    memcpy(out, p->piece.data + p->piece_read, n);
+    p->piece_read += n;
+    return (ssize_t)n;
+}
+
+static void end_source(struct call_source *source)
+{
+    struct passage *p = container_of(source, struct passage, source);
+    cancel_upstream(p);
+    buffer_free(&p->piece);
+    p->hooks->on_cancel(p);
+}
+
+static void wake_source(const struct passage *p)
+{
+    if (!p->reading) {
+        call_source_ready(p->call);
+    }
+}
+
+/* The server's call is held until the client has read the piece, so flow control limits the memory. */
+static void pass_unary_piece(struct passage *p, struct bytes piece, size_t offset, size_t length)
+{
+    buffer_append(&p->piece, piece.data, piece.len);
+    client_hold(p->upstream, true);
+    if (offset > 0) {
+        wake_source(p);
+        return;
+    }
+    p->source = (struct call_source){.read = read_piece, .end = end_source};
+    call_reply_stream(p->call, length, &p->source);
+}
+
+static void pass_stream_piece(struct passage *p, struct bytes piece, size_t offset, size_t length)
+{
+    if (offset == 0) {
+        uint8_t head[FRAME_HEAD];
+        frame_put_head(head, false, (uint32_t)length);
+        call_count_sent(p->call, 1, length);
+        call_send_framed(p->call, &(struct call_part){.bytes = bytes_of(head, sizeof head)}, 1);
+    }
+    call_send_framed(p->call, &(struct call_part){.bytes = piece}, 1);
+    if (!call_writable(p->call)) {
+        client_hold(p->upstream, true);
+    }
+}
+
+static void on_piece(struct client_call *upstream, struct bytes piece, size_t offset, size_t length)
+{
+    struct passage *p = client_call_state(upstream);
+    if (offset == 0 && !p->hooks->on_long_response(p, length)) {
+        return;
+    }
+    p->responded = true;
+    (p->call->route->kind == CALL_UNARY ? pass_unary_piece : pass_stream_piece)(p, piece, offset, length);
 }
 
 /* --- from the server ---------------------------------------------------------------------------------------------- */
@@ -66,19 +143,28 @@ static void on_server_writable(struct client_call *upstream)
 static void on_end(struct client_call *upstream, enum grpc_code code, const char *text)
 {
     struct passage *p = client_call_state(upstream);
-    if (p->upstream != NULL) {
-        p->upstream = NULL;
-        p->unsent = code == GRPC_UNAVAILABLE && !client_call_may_have_run(upstream);
-        p->hooks->on_end(p, code, text);
+    if (p->upstream == NULL) {
+        return;
     }
+    p->upstream = NULL;
+    if (p->source.read != NULL) {
+        wake_source(p);
+        return;
+    }
+    p->unsent = code == GRPC_UNAVAILABLE && !client_call_may_have_run(upstream);
+    p->hooks->on_end(p, code, text);
 }
 
 void passage_start(struct passage *p, struct client *client, const struct client_metadata *metadata, size_t count)
 {
-    static const struct client_handler handler = {
-        .on_message = on_response, .on_headers = on_headers, .on_writable = on_server_writable, .on_end = on_end};
+    static const struct client_handler handler = {.on_message = on_response,
+                                                  .on_piece = on_piece,
+                                                  .on_headers = on_headers,
+                                                  .on_writable = on_server_writable,
+                                                  .on_end = on_end};
     const struct call *call = p->call;
-    struct client_call_options options = {.metadata = metadata, .metadata_count = count, .state = p};
+    struct client_call_options options = {
+        .metadata = metadata, .metadata_count = count, .whole_bytes = p->whole_bytes, .state = p};
     uint64_t now_ms = loop_now_ms(client_loop(client));
     if (call->deadline_ms != CALL_NO_DEADLINE) {
         options.timeout_ms = call->deadline_ms > now_ms ? call->deadline_ms - now_ms : 1;

@@ -15,6 +15,9 @@ struct passage_hooks {
     void (*on_request)(struct passage *p, ProtobufCMessage *message);
     /* Sees each response, and may replace it with bytes in the arena. False if it ended the call. May be NULL. */
     bool (*on_response)(struct passage *p, struct arena *arena, struct bytes *message);
+    /* A response above passage.whole_bytes begins. False if it ended the call. The response bypasses on_response, and
+     * a unary call then gets on_cancel instead of on_end, however it ends. */
+    bool (*on_long_response)(struct passage *p, size_t length);
     /* The server's call has ended. The hook ends the client's call, usually with passage_finish, or starts it again. */
     void (*on_end)(struct passage *p, enum grpc_code code, const char *text);
     void (*on_cancel)(struct passage *p); /* the client's call was canceled; may be NULL */
@@ -26,6 +29,11 @@ struct passage {
     struct call *call;
     struct client_call *upstream; /* NULL unless it is open */
     struct bytes response;        /* of a unary call */
+    size_t whole_bytes;           /* set by the owner: a longer response is passed on as it arrives; 0 = none is */
+    struct call_source source;    /* of a long unary response; `read` is NULL otherwise */
+    struct buffer piece;          /* what the source has got from the server */
+    size_t piece_read;            /* how much of it the client has got */
+    bool reading;                 /* the source is being read */
     bool responded;               /* the server has sent a message */
     bool unsent;                  /* for on_end: the server certainly did not process the call */
 };

@@ -4,6 +4,7 @@ and can be undone. disk_one_full_test.py and the fault matrix have the other fau
 import concurrent.futures
 import contextlib
 import glob
+import http.client
 import json
 import os
 import signal
@@ -92,6 +93,58 @@ def check_calls_about_the_member(member, own):
     file = Path(member.folder, "saved.db")
     programs.said(member, "snapshot", "save", str(file))
     check(b"forwarded" in file.read_bytes(), "the snapshot lacks a write that was acknowledged here")
+
+
+@pytest.mark.slow("moves hundreds of megabytes")
+def test_large_responses_are_not_held_in_memory():
+    cluster = Cluster(3, "--unsafe-no-fsync", "--election-timeout=3000").start()
+    leader, member = cluster.leader(), cluster.followers()[0]
+    values, everything = [os.urandom(1000000) for _ in range(30)], {"key": b"/", "range_end": b"0"}
+    for number, value in enumerate(values):
+        put(leader, b"/%02d" % number, value)
+    with broken(member), Stubs(member) as s, Stubs(leader) as at_leader:
+        check_equal("a JSON list", len(gateway.post(member, "kv/range", {"key": gateway.b64("/"), "range_end": gateway.b64("0")})["kvs"]), 30)
+        s.kv.Range.future(pb.RangeRequest(**everything), timeout=0.05).exception()  # a client that gives up
+        create = pb.WatchRequest(create_request=pb.WatchCreateRequest(prev_kv=True, **everything))
+        watches = [s.watch.Watch(iter([create]), timeout=120) for _ in range(4)]
+        check(all(next(watch).created for watch in watches), "a watch was not created")
+        before = most = member.anonymous_kb()
+        with concurrent.futures.ThreadPoolExecutor(10) as pool:
+            def same_values(read):
+                return pool.submit(lambda: [kv.value for kv in read()] == values)
+
+            lists = [same_values(lambda: s.kv.Range(pb.RangeRequest(**everything), timeout=120).kvs) for _ in range(6)]
+            while not all(call.done() for call in lists):
+                most = max(most, member.anonymous_kb())
+            events = [same_values(lambda watch=watch: [event.prev_kv for event in next(watch).events]) for watch in watches]
+            at_leader.kv.DeleteRange(pb.DeleteRangeRequest(**everything), timeout=60)
+            while not all(call.done() for call in events):
+                most = max(most, member.anonymous_kb())
+        check_equal("complete responses", [call.result() for call in lists + events], [True] * 10)
+        check(programs.has_sanitizer() or most - before < 40000, f"responses of 30 MB took {most - before} kB")
+
+
+@pytest.mark.slow("moves hundreds of megabytes")
+def test_lists_that_nobody_reads_have_a_memory_limit(cluster, stack):
+    leader, member = cluster.leader(), cluster.followers()[0]
+    for number in range(20):
+        put(leader, b"/%d" % number, bytes(1000000))
+
+    def begin_list():
+        connection = stack.enter_context(contextlib.closing(http.client.HTTPConnection(member.endpoint, timeout=60)))
+        connection.request("POST", "/v3/kv/range", json.dumps({"key": gateway.b64("/"), "range_end": gateway.b64("0")}))
+        return connection.getresponse()
+
+    with broken(member):
+        responses = [begin_list() for _ in range(130)]
+        check_equal("the statuses", [response.status for response in responses], [200] * 128 + [503] * 2)
+        put(member, b"k")
+        target = next(m for m in cluster.members if id_of(m) == int(gateway.post(member, "kv/range", {"key": "aw=="})["header"]["member_id"]))
+        target.kill()
+        with pytest.raises((http.client.IncompleteRead, ConnectionError)):
+            responses[0].read()
+        target.start()
+        wait_for("a list after the others have ended", lambda: begin_list().status == 200)
 
 
 def test_a_wait_for_a_lock_continues(cluster):
