@@ -332,8 +332,8 @@ struct core_conflict core_history_conflict(struct core *core, const Kedgepb__His
     }
     const Kedgepb__History *own = core_history_describe(core, arena);
     other = with_standing(other, own, arena);
-    yield_if_younger(core, own, other);
     if (!core_files_missing(core)) { /* a restart would lose the open files */
+        yield_if_younger(core, own, other);
         conflict.flags |= react(core, own, other, &conflict.verdict, arena);
     }
     return conflict;

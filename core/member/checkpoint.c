@@ -103,15 +103,25 @@ bool checkpoint_may_retry(const struct core_checkpoint *checkpoint, int error)
     return error == ERR_DISK_FULL || (error == ERR_CORRUPT_DATA && checkpoint->repair != NULL);
 }
 
+static bool files_missing(struct log_jobs *log)
+{
+    return log->files_missing != NULL && log->files_missing(log);
+}
+
 int checkpoint_save(struct log_jobs *log, struct core_checkpoint *checkpoint)
 {
     char *reason = NULL;
     CHECK(checkpoint->repair == NULL || checkpoint->kv == NULL, "a received snapshot never repairs the WAL");
+    if (files_missing(log)) {
+        return ERR_DISK_FULL; /* as then, nothing was changed, and the core tries again later */
+    }
     FAILPOINT_IF(checkpoint->kv != NULL, raftBeforeSaveSnap);
     log_jobs_working(log, LOG_CHECKPOINTING, true);
     int error = snap_file_write(log->fs, log->snap_dir, checkpoint->at, &checkpoint->conf, checkpoint->data, &reason);
     if (error == 0) {
         log_jobs_working(log, LOG_CHECKPOINTING, false);
+    } else if (files_missing(log)) {
+        error = ERR_DISK_FULL;
     }
     FAILPOINT(raftBeforeWALSaveSnaphot);
     if (checkpoint->write_ms != 0) {

@@ -133,7 +133,12 @@ static int read_entries(struct log_jobs *log, struct core_job *job)
 {
     struct core_log_read *read = &job->log_read;
     char *reason = NULL;
-    int error = wal_read(log->wal, read->from, read->to, read->max_bytes, &read->entries, &read->count, &reason);
+    int error;
+    do {
+        free(reason);
+        reason = NULL;
+        error = wal_read(log->wal, read->from, read->to, read->max_bytes, &read->entries, &read->count, &reason);
+    } while (is_damage(log->wal, read, error) && log->await_files != NULL && log->await_files(log));
     if (read->repairable && log->repairs != NULL && is_damage(log->wal, read, error)) {
         read->damage = reason;
         job->error = ERR_CORRUPT_DATA;

@@ -50,6 +50,11 @@ struct log_jobs {
     /* Reports a failure; `reason` names the file and offset. After a fatal one, log_jobs_run returns without finishing
      * the job, and the member must exit. Other failures are harmless. */
     void (*trouble)(struct log_jobs *log, const char *what, const char *reason, bool fatal);
+    /* Whether the member's files were deleted or moved. A job that fails then says nothing about the disk or the data.
+     * May be NULL, and then await_files is too. */
+    bool (*files_missing)(struct log_jobs *log);
+    /* Blocks while files are missing. True if some were, and all are back. */
+    bool (*await_files)(struct log_jobs *log);
     /* For metrics: called before each operation, and after it unless it failed. May be NULL. */
     void (*working)(struct log_jobs *log, enum log_work work, bool begins);
 

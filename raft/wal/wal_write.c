@@ -178,6 +178,15 @@ static int fail_permanently(struct wal *w, const char *what, struct wal_name nam
 
 static int cut(struct wal *w);
 
+/* If the directory is gone, the next segment could not get its name, and that failure would be permanent. */
+static bool tail_is_missing(struct wal *w)
+{
+    char *path = wal_missing_path(w);
+    const bool missing = path != NULL;
+    free(path);
+    return missing;
+}
+
 /* Allocates space for `bytes` more after the pending write. */
 static int allocate_space(struct wal *w, uint64_t bytes)
 {
@@ -199,7 +208,7 @@ static int allocate_space(struct wal *w, uint64_t bytes)
     wal_fail(&w->reason, ERR_DISK_FULL, "allocate %s at offset %" PRIu64 ": %s", path, w->allocated, strerror(-error));
     free(path);
     w->disk_full = true;
-    if (w->next == NULL || w->offset + w->waiting_bytes == 0) {
+    if (w->next == NULL || w->offset + w->waiting_bytes == 0 || tail_is_missing(w)) {
         return ERR_DISK_FULL;
     }
     /* The next segment is already allocated, so switch to it early. */
@@ -459,7 +468,7 @@ static int cut(struct wal *w)
 {
     CHECK(w->waiting_bytes == 0 && w->offset == w->synced_bytes, "a segment must be synced before it is cut");
     int error = wal_prepare(w);
-    if (error != 0) {
+    if (error != 0 || tail_is_missing(w)) {
         return 0;
     }
     struct wal_segment *tail = wal_tail(w);

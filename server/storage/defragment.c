@@ -57,6 +57,17 @@ static int take_over(struct defragment *d)
     return error;
 }
 
+static bool is_missing(struct backend *backend)
+{
+    char *path = backend_lmdb_missing_path(backend);
+    const bool missing = path != NULL;
+    if (missing) {
+        log_warn("failed to defragment", log_str("error", "the file was deleted or moved"), log_str("path", path));
+    }
+    free(path);
+    return missing;
+}
+
 static void end(struct defragment *d)
 {
     backend_follow_free(&d->follow);
@@ -73,6 +84,9 @@ bool defragment_catch_up(struct defragment *d, struct core_defragment *out, int 
     }
     if (d->error == 0 && !same) {
         return false;
+    }
+    if (d->error == 0 && (is_missing(d->from) || is_missing(d->copy))) {
+        d->error = ERR_IO; /* a failed rename would be fatal */
     }
     *out = (struct core_defragment){.error = d->error};
     if (d->error == 0) {

@@ -12,6 +12,7 @@
 #include "core/member/checkpoint.h"
 #include "core/member/log_retention.h"
 #include "core/member/repair_log.h"
+#include "server/storage/engine_files.h"
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -63,7 +64,11 @@ static void log_done(struct log_jobs *log, struct core_job *job)
 
 static void log_trouble(struct log_jobs *log, const char *what, const char *reason, bool fatal)
 {
-    (void)log;
+    if (fatal && engine_files_missing(log)) {
+        log_error("the write-ahead log has failed; the member exits when its files are back", log_str("cause", what),
+                  log_str("error", reason));
+        engine_await_files(log); /* the open files may be the only copy of the data */
+    }
     if (fatal) {
         log_fatal(what, log_str("error", reason));
     }
@@ -125,7 +130,7 @@ static bool wait_for_log_jobs(struct engine *engine, struct list *jobs, bool pre
         prepare_failing || wal_marker_due(engine->log_jobs.wal) || log_retention_pending(&engine->log_jobs);
     while (mailbox_wait_ms(&engine->log.box, jobs, LOG_IDLE_MS)) {
         if (file_check_due(&engine->wal_check)) {
-            file_check_report(&engine->wal_check, engine->loop, wal_missing_path(engine->log_jobs.wal));
+            engine_files_missing(&engine->log_jobs);
         }
         /* Idle work creates and deletes files by path, and another member's directory may be there now. */
         if (!list_empty(jobs) || (idle_work && !engine->wal_check.missing)) {
@@ -162,6 +167,8 @@ static void *log_thread(void *arg)
 static int name_backend(struct engine *engine, const struct core_install *install)
 {
     struct generation placed = {.backend = kv_backend(install->kv), .kv = install->kv};
+    /* The WAL already names the snapshot, so there is no way back, and a failed rename is fatal. */
+    engine_await_backend(engine);
     int error = generation_install(engine->generation, &placed, install->at.index);
     if (error == 0) {
         log_info("applied snapshot", log_uint("snapshot-index", install->at.index));
@@ -507,6 +514,8 @@ void engine_start(struct engine *engine, struct loop *loop, const struct log_job
     };
     engine->log_jobs.done = log_done;
     engine->log_jobs.trouble = log_trouble;
+    engine->log_jobs.files_missing = engine_files_missing;
+    engine->log_jobs.await_files = engine_await_files;
     engine->log_jobs.working = log_working;
     mailbox_init(&engine->finished, wake_loop, loop);
     engine->hook.run = deliver;
