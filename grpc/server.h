@@ -67,7 +67,7 @@ enum server_protocols { SERVER_BOTH, SERVER_GRPC_ONLY, SERVER_HTTP_ONLY };
  * bound port, 0 for a Unix socket, or a negative errno. */
 int server_listen(struct server *server, const char *host, int port, enum server_protocols protocols, struct tls *tls,
                   char *reason, size_t reason_size);
-void server_start(struct server *server);
+void server_start(struct server *server); /* may be repeated */
 /* Before server_start: accepts connections, but serves only those of grpc/status_client.h. The others get no response
  * until server_start. */
 void server_accept_status_clients(struct server *server);

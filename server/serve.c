@@ -374,6 +374,7 @@ static void ready(void *arg)
     log_info("ready to serve client requests");
     loop_timer_stop(&serving->loop, &serving->not_ready);
     serving->services.starting = false;
+    serving->services.start_refusal = 0;
     server_start(serving->server);
     etcd_readable_begin(&serving->readable);
     serving->served = true;

@@ -122,7 +122,7 @@ static bool serve(struct pages *pages, const struct access_page *page, struct ht
 {
     switch (page->handler) {
     case PAGE_HEALTH:
-        health_endpoint(pages->core, request);
+        health_endpoint(pages->core, pages->services->start_refusal, request);
         break;
     case PAGE_VERSION:
         version(pages, request, VERSION_MINOR);

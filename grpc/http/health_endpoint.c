@@ -13,6 +13,7 @@ struct health {
     struct http1_request *request;
     void (*answer)(struct health *health, int read_error);
     unsigned checks; /* the requested checks, as bits of enum check */
+    int start_refusal;
     bool verbose;
 };
 
@@ -39,7 +40,7 @@ static void ask(struct health *health, bool linearizable)
     health->barrier.owner = health;
     health->request->state = health;
     health->request->on_abort = aborted;
-    int error = core_barrier(health->core, &health->barrier);
+    int error = health->start_refusal != 0 ? health->start_refusal : core_barrier(health->core, &health->barrier);
     if (error != 0) {
         health->answer(health, error);
     }
@@ -286,11 +287,12 @@ static unsigned checks_of(struct bytes path)
     return 0;
 }
 
-void health_endpoint(struct core *core, struct http1_request *request)
+void health_endpoint(struct core *core, int start_refusal, struct http1_request *request)
 {
     unsigned checks = checks_of(request->path);
     struct health *health = arena_zalloc(&request->arena, sizeof *health);
     health->core = core;
+    health->start_refusal = start_refusal;
     health->request = request;
     if (checks == 0) {
         health_get(health);

@@ -2,6 +2,7 @@
  * requires a leader (metadata hasleader) fails without one. */
 #include "grpc/service/services.h"
 
+#include "base/log.h"
 #include "base/pb/pb.h"
 #include "grpc/service/lock_queue.h"
 #include "grpc/status_client.h"
@@ -21,11 +22,25 @@ static bool lacks_leader(const struct services *services)
     return !core_has_leader(services->core) && services_refusal(services) == 0;
 }
 
+/* The fault keeps this member from getting ready, so the connections that wait for that would wait as long. */
+static void shed_while_starting(struct services *services)
+{
+    if (services->start_refusal == 0) {
+        log_warn("this member cannot finish its start; forwarding or refusing client requests until it can",
+                 log_str("error", error_text(services->refusal)));
+        server_start(services->server);
+    }
+    services->start_refusal = services->refusal;
+}
+
 void service_watch_refusal(struct services *services)
 {
     int before = services->refusal;
     services->refusal = services_refusal(services);
-    if (services->forwarder != NULL && core_refusal(services->core) != 0) {
+    if (services->starting && !services->stopping && services->refusal != 0) {
+        shed_while_starting(services);
+    }
+    if (services->forwarder != NULL && (services->refusal != 0 || core_refusal(services->core) != 0)) {
         services->forwarder->begin(services->forwarder);
     }
     if (before == 0 && services->refusal != 0) {
@@ -87,7 +102,7 @@ bool services_refuse_learner(struct services *services, const Etcdserverpb__Rang
 }
 
 /* The calls that `kedgectl status` and `kedgeutl init` need. For other clients, a learner refuses MemberList, as in etcd. */
-static bool is_status_call(const struct call *call)
+bool services_is_status_call(const struct call *call)
 {
     return strcmp(call->route->path, "/kedgepb.Insight/Vitals") == 0 ||
            strcmp(call->route->path, "/kedgepb.Insight/Setup") == 0 ||
@@ -101,13 +116,14 @@ int services_intercept(void *owner, struct call *call)
     if (call->forwarded && !services->forwarder->admit(services->forwarder, call)) {
         return ERR_NOT_CAPABLE;
     }
-    if (services->starting && !is_status_call(call)) {
+    const bool is_shed = services->start_refusal != 0 && call_metadata(call, STATUS_CLIENT_METADATA).data == NULL;
+    if (services->starting && !is_shed && !services_is_status_call(call)) {
         return ERR_NO_LEADER;
     }
-    if (kv_cluster_version(core_kv(services->core)) == NULL && !is_status_call(call)) {
+    if (kv_cluster_version(core_kv(services->core)) == NULL && !is_shed && !services_is_status_call(call)) {
         return ERR_NOT_CAPABLE;
     }
-    if (services_is_learner(services) && !learner_serves(call) && !is_status_call(call)) {
+    if (services_is_learner(services) && !learner_serves(call) && !services_is_status_call(call)) {
         return ERR_NOT_SUPPORTED_FOR_LEARNER;
     }
     struct bytes version = call_metadata(call, "client-api-version");

@@ -2,9 +2,20 @@
  * in ways that make clients try another member. */
 #include "grpc/service/services.h"
 
+/* A start needs the disk, so waiting for a request timeout would only hold clients that the others can serve. */
+static bool start_hangs(const struct services *services)
+{
+    const struct core *core = services->core;
+    return services->starting && core_disk_hangs(core) && core_has_leader(core) &&
+           core_raft_status(core).role != RAFT_LEADER;
+}
+
 int services_refusal(const struct services *services)
 {
     int refusal = core_refusal(services->core);
+    if (refusal == 0 && start_hangs(services)) {
+        return ERR_MEMBER_STALLED;
+    }
     /* Without a leader, the other members are no better than one whose disk is full. */
     return refusal == ERR_MEMBER_FULL && core_raft_status(services->core).leader == RAFT_NONE ? 0 : refusal;
 }
@@ -24,6 +35,11 @@ bool services_divert(struct services *services, struct call *call)
 {
     struct services_forwarder *forwarder = forwarder_for(services, call);
     if (forwarder != NULL && forwarder->active && forwarder->take(forwarder, call, 0)) {
+        return true;
+    }
+    /* Until it is ready, this member's keys, users and roles may be old or unverified. */
+    if (services->start_refusal != 0 && !services_is_status_call(call)) {
+        call_fail(call, services->start_refusal);
         return true;
     }
     if (services->refusal != 0 && services_is_watch(call)) {

@@ -72,6 +72,7 @@ struct services {
     struct call_refuser refuser;
     struct redirects redirects;
     bool starting;              /* the member is not ready: only status calls are served */
+    int start_refusal;          /* while starting: the last refusal, if any; other calls are forwarded or get it */
     bool serving;               /* the status that the health service last reported */
     struct list health;         /* health watchers (service_health.c) */
     struct list tasks;          /* of service_task.node */
@@ -139,6 +140,7 @@ int services_refusal(const struct services *services);
 /* Called each iteration. Cancels those calls when the member stops serving. */
 void service_watch_refusal(struct services *services);
 bool services_is_watch(const struct call *call);
+bool services_is_status_call(const struct call *call); /* a member serves it even if it is not ready, or a learner */
 /* Returns true if it forwarded or refused a new call, because this member cannot serve. */
 bool services_divert(struct services *services, struct call *call);
 void services_refuse(struct call_refuser *refuser, struct call *call, int error); /* for services.refuser */
