@@ -43,6 +43,7 @@ var (
 		{name: "rolling-restart", inject: restartInTurn, duration: 30 * time.Second},
 		{name: "disk-full", prepare: mount((*cluster.Node).MountTmpfs), inject: fillUntilNoticed, duration: 20 * time.Second},
 		{name: "disk-hung", prepare: interceptSyncs, inject: breakSyncs(time.Hour, 0)},
+		fullRestart, hungRestart, deletedRestart,
 	}
 )
 

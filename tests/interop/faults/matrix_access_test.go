@@ -18,7 +18,7 @@ func clientCellNames(pattern string, product bool) (names []string) {
 
 func TestClientCellsCoverEveryPairOfValues(t *testing.T) {
 	dimensions := [][]string{
-		{"none", "crash", "rolling-restart", "disk-full", "disk-hung"},
+		{"none", "crash", "rolling-restart", "disk-full", "disk-hung", "disk-full-restart", "disk-hung-restart", "directory-deleted-restart"},
 		{"endpoints", "haproxy", "gateway", "grpc-proxy"},
 		{"0ms", "2ms", "20ms"},
 		{"leader", "follower"},

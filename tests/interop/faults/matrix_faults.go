@@ -37,6 +37,16 @@ type injection func(*trial, context.Context) error
 const (
 	heavy         = 3
 	heavyDuration = 6 * time.Second
+
+	restartDelay    = 10 * time.Second // a full disk has taken effect by then
+	restartDuration = 25 * time.Second // a request that is held after the restart times out before the fault ends
+)
+
+// The client matrix has these faults too.
+var (
+	fullRestart    = &fault{name: "disk-full-restart", prepare: mount((*cluster.Node).MountTmpfs), inject: thenRestart(fillUntilNoticed), duration: restartDuration, weight: 2, refusal: true}
+	hungRestart    = &fault{name: "disk-hung-restart", prepare: interceptSyncs, inject: thenRestart(breakSyncs(time.Hour, 0)), duration: restartDuration}
+	deletedRestart = &fault{name: "directory-deleted-restart", inject: thenRestart(onTargets(deleteData)), duration: restartDuration, refusal: true}
 )
 
 var faults = []*fault{
@@ -49,6 +59,7 @@ var faults = []*fault{
 	{name: "disk-failing", prepare: interceptSyncs, inject: breakSyncs(0, unix.EIO), kubernetes: true, fatal: true},
 	// etcd notices when it purges old files, every 30 s.
 	{name: "directory-deleted", inject: onTargets(deleteData), kubernetes: true, duration: 32 * time.Second, refusal: true},
+	fullRestart, hungRestart, deletedRestart,
 	{name: "crash", inject: onTargets(crash), kubernetes: true},
 	{name: "pause", inject: onTargets(pause)},
 	{name: "cpu-starved", inject: starve},
@@ -84,6 +95,32 @@ func (t *trial) apply(f memberFault, nodes ...*cluster.Node) error {
 
 func onTargets(f memberFault) injection {
 	return func(t *trial, _ context.Context) error { return t.apply(f, t.targets...) }
+}
+
+// thenRestart kills and starts the targets while the fault lasts. A member may refuse that start.
+func thenRestart(inject injection) injection {
+	return func(t *trial, ctx context.Context) error {
+		t.restartTargets(ctx, restartDelay, func(n *cluster.Node) { n.AllowExit("exit status 1") })
+		return inject(t, ctx)
+	}
+}
+
+// restartTargets kills and starts the targets after the delay, and then passes each to started.
+func (t *trial) restartTargets(ctx context.Context, delay time.Duration, started func(*cluster.Node)) {
+	var failed error
+	t.heals = append(t.heals, func() error { return failed })
+	t.background.Go(func() {
+		if !sleep(ctx, delay) {
+			return
+		}
+		for _, n := range t.targets {
+			n.Kill()
+		}
+		for _, n := range t.targets {
+			failed = errors.Join(failed, n.Start())
+			started(n)
+		}
+	})
 }
 
 func interceptSyncs(t *trial, n *cluster.Node) error {
@@ -252,19 +289,7 @@ func silenceNames(ofTargets bool) injection {
 		if t.down != nil {
 			silent = append(silent, t.down)
 		}
-		var failed error
-		t.heals = append(t.heals, func() error { return failed })
-		t.background.Go(func() {
-			if !sleep(ctx, 6*time.Second) { // Go caches /etc/hosts for 5 s
-				return
-			}
-			for _, n := range t.targets {
-				n.Kill()
-			}
-			for _, n := range t.targets {
-				failed = errors.Join(failed, n.Start())
-			}
-		})
+		t.restartTargets(ctx, 6*time.Second, func(*cluster.Node) {}) // Go caches /etc/hosts for 5 s
 		return t.apply(t.matrix.names.Silence, silent...)
 	}
 }

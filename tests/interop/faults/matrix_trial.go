@@ -175,7 +175,8 @@ func (t *trial) restartExited(notes *string) (err error) {
 		if exit != "" {
 			*notes += fmt.Sprintf("%s exited: %s\n", n, exit)
 		}
-		if _, missing := os.Stat(filepath.Join(n.Data(), "member")); missing == nil && (exit != "" || n.Pid() == 0) {
+		segments, _ := filepath.Glob(filepath.Join(n.Data(), "member", "wal", "*.wal")) // a refused start leaves empty directories
+		if len(segments) > 0 && (exit != "" || n.Pid() == 0) {
 			err = errors.Join(err, n.Start())
 		}
 	}
