@@ -9,7 +9,7 @@ data:
   # With "new", members without data bootstrap a cluster. Change it to "existing" once the cluster is up. A member that lost its
   # volume then rejoins (after `kedgectl member replace`) and cannot bootstrap a second cluster by mistake.
   ETCD_INITIAL_CLUSTER_STATE: new
-  # Writes fail once the database reaches this size. Each volume must hold twice this size plus the WAL (statefulset.yaml).
+  # Writes fail once the database reaches this size. Size each volume for it (statefulset.yaml).
   ETCD_QUOTA_BACKEND_BYTES: "2147483648"
   # How much history to keep. Set it unless your clients compact the history, as Kubernetes does.
   # ETCD_AUTO_COMPACTION_RETENTION: 1h

@@ -152,6 +152,6 @@ spec:
         labels: {app.kubernetes.io/name: kedge}
       spec:
         accessModes: [ReadWriteOnce]
-        # Allow for twice the quota (the database and a snapshot from the leader), the WAL, and a restore next to the old data.
+        # Values of any size need 5.25 times the quota, plus 0.5 GB (docs/guides/hardware.md). For that, set 12Gi before you first apply this.
         # Every write waits for this disk, so use a local SSD or the fastest storage class.
         resources: {requests: {storage: 8Gi}}

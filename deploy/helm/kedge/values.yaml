@@ -58,10 +58,11 @@ tls:
     # A client certificate for the chart's Jobs and for `kubectl exec`. With authentication, it needs the root role.
     adminSecret: ""
 
-# Each member's volume. Allow for twice the quota, the WAL, and a restore next to the old data. These cannot change later.
-# Values of 1 to 10 KB need up to twice as much (docs/guides/quotas.md).
+# Each member's volume. These cannot change later.
 storage:
-  size: 8Gi
+  # Allow 5.25 times the quota, plus 0.5 GB (docs/guides/hardware.md). If this is empty, `helm install` takes 12Gi, which fits the default
+  # quota, and an existing release keeps its size. `helm template` and Argo CD take 8Gi, so set it there for a new cluster.
+  size: ""
   className: ""
 
 backup:

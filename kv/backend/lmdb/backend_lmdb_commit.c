@@ -131,6 +131,7 @@ int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn, uint64_t record_bytes)
 /* An open write transaction. */
 struct writer {
     struct lmdb *l;
+    const struct backend_batch *batch;
     MDB_txn *txn;
     MDB_cursor *append;    /* at the end of table `key`, or NULL */
     uint64_t record_bytes; /* l->record_bytes with this transaction's changes */
@@ -225,8 +226,10 @@ static int put_position(struct writer *w, const struct backend_batch *batch)
     return rc;
 }
 
-static int put_all(struct writer *w, const struct backend_batch *batch)
+static int put_all(void *writer)
 {
+    struct writer *w = writer;
+    const struct backend_batch *batch = w->batch;
     int rc = 0;
     for (size_t i = 0; i < batch->count && rc == 0; i++) {
         const struct backend_op *op = &batch->ops[i];
@@ -249,7 +252,7 @@ static int put_all(struct writer *w, const struct backend_batch *batch)
 int lmdb_commit(struct backend *b, const struct backend_batch *batch)
 {
     struct lmdb *l = (struct lmdb *)b;
-    struct writer w = {.l = l};
+    struct writer w = {.l = l, .batch = batch};
     CHECK(!l->read_only);
     if (l->failed) {
         return ERR_IO;
@@ -265,7 +268,7 @@ int lmdb_commit(struct backend *b, const struct backend_batch *batch)
     }
     struct lmdb_guard *before = lmdb_guard_enter(l->guard);
     int rc = lmdb_expect_deletes(l, w.txn, batch);
-    rc = rc != 0 ? rc : put_all(&w, batch);
+    rc = rc != 0 ? rc : lmdb_repack_with(l, w.txn, batch, put_all, &w);
     if (rc != 0) {
         mdb_txn_abort(w.txn);
         error = lmdb_commit_failed(l, rc, "commit");

@@ -233,6 +233,10 @@ void lmdb_forget_pages(const uint8_t *map, size_t len);
 
 /* --- backend_lmdb_repack.c ---------------------------------------------------------------------------------------- */
 
+/* Calls `apply`, which makes the batch's changes in the unchanged `txn`, and repacks the leaves that it thins out. Returns
+ * LMDB's code. */
+int lmdb_repack_with(struct lmdb *l, MDB_txn *txn, const struct backend_batch *batch, int (*apply)(void *arg),
+                     void *arg);
 int lmdb_repack(struct backend *b, size_t budget_bytes, struct buffer *cursor);
 
 #endif

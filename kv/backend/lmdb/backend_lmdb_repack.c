@@ -5,7 +5,10 @@
  * average, and would fit into fewer pages. It copies the records of each run, except those of its first leaf. One
  * transaction then deletes these records and puts them again, after those of the first leaf. The emptied leaves become
  * free pages. Records move with their stored checksums, so corruption stays detectable. A leaf with an overflow value is
- * skipped, because moving that record would rewrite its overflow pages. */
+ * skipped, because moving that record would rewrite its overflow pages.
+ *
+ * A commit does the same for the leaves that it deletes from, so that they reach the disk only once. The slices find
+ * what is left: at the borders of commits, and in the files of earlier releases. */
 #include "base/check.h"
 #include "base/containers/array.h"
 #include "base/error.h"
@@ -14,6 +17,9 @@
 
 enum {
     LEAVES_A_SLICE = 4096, /* the most that a slice reads: 16 MiB of pages, a few milliseconds */
+    /* A slice is more reluctant than a commit, whose leaves are written anyway. */
+    SPARSE_IN_COMMIT = 50,
+    SPARSE_IN_SLICE = 42,
     PAGE_HEAD = 16,
     NODE_HEAD = 8,
     SLOT = 2,
@@ -36,9 +42,10 @@ struct run {
     size_t second_moved; /* the same for the second leaf */
 };
 
-struct slice {
+struct repack_slice {
     struct lmdb *l;
     size_t budget;
+    size_t sparse_percent; /* a leaf that is half full or more joins a run only if the average stays below this */
     struct buffer rows;
     struct moved *moved;
     size_t count, capacity;
@@ -56,7 +63,7 @@ static size_t capacity_of(const struct lmdb *l)
     return l->page_bytes - PAGE_HEAD;
 }
 
-static void remember_row(struct slice *s, MDB_val k, MDB_val v)
+static void remember_row(struct repack_slice *s, MDB_val k, MDB_val v)
 {
     ARRAY_MAKE_ROOM(s->moved, s->count, s->capacity, 256);
     s->moved[s->count++] =
@@ -66,7 +73,7 @@ static void remember_row(struct slice *s, MDB_val k, MDB_val v)
 }
 
 /* Discards the collected records from this position on. */
-static void forget_rows(struct slice *s, size_t moved, size_t bytes)
+static void forget_rows(struct repack_slice *s, size_t moved, size_t bytes)
 {
     s->count = moved;
     s->rows.len = bytes;
@@ -77,7 +84,7 @@ static size_t node_bytes(size_t key_len, size_t value_len)
     return ((NODE_HEAD + key_len + value_len + 1) & ~(size_t)1) + SLOT;
 }
 
-static size_t bytes_of_row(const struct slice *s, size_t i)
+static size_t bytes_of_row(const struct repack_slice *s, size_t i)
 {
     return node_bytes(s->moved[i].key_len, s->moved[i].value_len);
 }
@@ -86,7 +93,7 @@ static size_t bytes_of_row(const struct slice *s, size_t i)
  *
  * When a put overflows a leaf, LMDB moves that leaf's last record to the new leaf too. Where only two records fit into
  * a leaf, each leaf would keep one. So the record that fills a leaf is put later, into the space that the split leaves. */
-static size_t plan_order(struct slice *s)
+static size_t plan_order(struct repack_slice *s)
 {
     const size_t capacity = capacity_of(s->l);
     size_t leaves = 1, used = 0;
@@ -109,7 +116,7 @@ static size_t plan_order(struct slice *s)
 }
 
 /* Ends the run. If merging it saves a page, keeps the records of all but its first leaf for moving. */
-static void run_end(struct slice *s)
+static void run_end(struct repack_slice *s)
 {
     struct run *r = &s->run;
     if (r->leaves >= 2 && r->used <= (r->leaves - 1) * capacity_of(s->l) / 10 * 9 && plan_order(s) < r->leaves) {
@@ -124,7 +131,7 @@ static void run_end(struct slice *s)
 }
 
 /* Adds the leaf that was just read to the run, or ends the run if the leaf is too full. */
-static void leaf_end(struct slice *s)
+static void leaf_end(struct repack_slice *s)
 {
     if (s->page == 0) {
         return;
@@ -132,7 +139,9 @@ static void leaf_end(struct slice *s)
     struct run *r = &s->run;
     const size_t capacity = capacity_of(s->l);
     s->leaves++;
-    if (s->leaf_big || s->leaf_used >= capacity / 4 * 3 || r->used + s->leaf_used >= (r->leaves + 1) * (capacity / 2)) {
+    const bool keeps_run_sparse = s->leaf_used < capacity / 4 * 3 &&
+                                  r->used + s->leaf_used < (r->leaves + 1) * capacity * s->sparse_percent / 100;
+    if (s->leaf_big || (s->leaf_used >= capacity / 2 && !keeps_run_sparse)) {
         forget_rows(s, s->leaf_moved, s->leaf_bytes);
         run_end(s);
         return;
@@ -146,7 +155,7 @@ static void leaf_end(struct slice *s)
     r->used += s->leaf_used;
 }
 
-static void leaf_begin(struct slice *s, size_t page)
+static void leaf_begin(struct repack_slice *s, size_t page)
 {
     s->page = page;
     s->leaf_used = 0;
@@ -155,7 +164,7 @@ static void leaf_begin(struct slice *s, size_t page)
     s->leaf_moved = s->count;
 }
 
-static void leaf_row(struct slice *s, MDB_val k, MDB_val v)
+static void leaf_row(struct repack_slice *s, MDB_val k, MDB_val v)
 {
     s->leaf_big = s->leaf_big || lmdb_page_at(s->l, v.mv_data) != s->page;
     s->leaf_used += node_bytes(k.mv_size, v.mv_size);
@@ -164,8 +173,158 @@ static void leaf_row(struct slice *s, MDB_val k, MDB_val v)
     }
 }
 
+static int put_rows(struct repack_slice *s, MDB_txn *txn, bool later)
+{
+    int rc = 0;
+    for (size_t i = 0; i < s->count && rc == 0; i++) {
+        const struct moved *row = &s->moved[i];
+        if (row->later == later) {
+            MDB_val k = {.mv_size = row->key_len, .mv_data = s->rows.data + row->at};
+            MDB_val v = {.mv_size = row->value_len, .mv_data = s->rows.data + row->at + k.mv_size};
+            rc = mdb_put(txn, s->l->tables[BACKEND_KEY], &k, &v, MDB_NOOVERWRITE);
+        }
+    }
+    return rc;
+}
+
+static int move_rows(struct repack_slice *s, MDB_txn *txn)
+{
+    int rc = 0;
+    for (size_t i = 0; i < s->count && rc == 0; i++) {
+        MDB_val k = {.mv_size = s->moved[i].key_len, .mv_data = s->rows.data + s->moved[i].at};
+        rc = mdb_del(txn, s->l->tables[BACKEND_KEY], &k, NULL);
+    }
+    if (rc == 0) {
+        rc = put_rows(s, txn, false);
+    }
+    return rc != 0 ? rc : put_rows(s, txn, true);
+}
+
+static void slice_free(struct repack_slice *s)
+{
+    buffer_free(&s->rows);
+    free(s->moved);
+}
+
+/* --- with a commit's deletes -------------------------------------------------------------------------------------- */
+
+/* The batch's next delete of a revision, from `op` on, or NULL. */
+static const struct backend_op *next_delete(const struct backend_batch *batch, const struct backend_op *op)
+{
+    for (; op < batch->ops + batch->count; op++) {
+        if (op->kind == BACKEND_DELETE && op->table == BACKEND_KEY) {
+            return op;
+        }
+    }
+    return NULL;
+}
+
+/* Puts the cursor on the first record of the leaf in which `key` is, or would be. */
+static int seek_leaf(const struct lmdb *l, MDB_cursor *c, struct bytes key, MDB_val *k, MDB_val *v)
+{
+    MDB_val first = lmdb_val(key);
+    int rc = mdb_cursor_get(c, &first, v, MDB_SET_RANGE);
+    if (rc != 0) {
+        return rc;
+    }
+    const size_t page = lmdb_page_at(l, first.mv_data);
+    while ((rc = mdb_cursor_get(c, k, v, MDB_PREV)) == 0 && lmdb_page_at(l, k->mv_data) == page) {
+        first = *k;
+    }
+    *k = first;
+    return rc != 0 && rc != MDB_NOTFOUND ? rc : mdb_cursor_get(c, k, v, MDB_SET_RANGE);
+}
+
+/* Reads the leaves from that of the delete *op on, as they will be after the deletes, until one has none. Advances *op. */
+static int read_thinned_leaves(struct repack_slice *s, MDB_cursor *c, const struct backend_batch *batch,
+                               const struct backend_op **op)
+{
+    MDB_val k, v;
+    int rc = seek_leaf(s->l, c, (*op)->key, &k, &v);
+    for (bool has_delete = true; rc == 0 && has_delete;) {
+        has_delete = false;
+        leaf_begin(s, lmdb_page_at(s->l, k.mv_data));
+        for (; rc == 0 && lmdb_page_at(s->l, k.mv_data) == s->page; rc = mdb_cursor_get(c, &k, &v, MDB_NEXT)) {
+            int order = 1;
+            while (*op != NULL && (order = bytes_compare((*op)->key, bytes_of(k.mv_data, k.mv_size))) <= 0) {
+                *op = next_delete(batch, *op + 1);
+                has_delete = true;
+                if (order == 0) {
+                    break;
+                }
+            }
+            if (order != 0) {
+                leaf_row(s, k, v);
+            }
+        }
+        if (has_delete && s->leaf_used > 0) { /* LMDB frees an empty leaf itself */
+            leaf_end(s);
+        } else {
+            forget_rows(s, s->leaf_moved, s->leaf_bytes);
+        }
+    }
+    run_end(s);
+    return rc;
+}
+
+/* Whether the batch changes none of the records to move. That holds for a compaction's deletes beside new revisions. */
+static bool leaves_rows_alone(const struct repack_slice *s, const struct backend_batch *batch)
+{
+    const struct moved *last = &s->moved[s->count - 1];
+    struct bytes deleted = {0};
+    for (const struct backend_op *op = batch->ops; op < batch->ops + batch->count; op++) {
+        if (op->table != BACKEND_KEY) {
+            continue;
+        }
+        const bool is_put = op->kind == BACKEND_PUT;
+        if (bytes_compare(op->key, is_put ? bytes_of(s->rows.data + last->at, last->key_len) : deleted) <= 0) {
+            return false;
+        }
+        deleted = is_put ? deleted : op->key;
+    }
+    return true;
+}
+
+static int plan_moves_with(struct repack_slice *s, MDB_txn *txn, const struct backend_batch *batch)
+{
+    const struct backend_op *op = next_delete(batch, batch->ops);
+    MDB_cursor *c;
+    if (op == NULL) {
+        return 0;
+    }
+    int rc = mdb_cursor_open(txn, s->l->tables[BACKEND_KEY], &c);
+    if (rc != 0) {
+        return rc;
+    }
+    while (rc == 0 && op != NULL) {
+        rc = read_thinned_leaves(s, c, batch, &op);
+    }
+    mdb_cursor_close(c);
+    if (s->count > 0 && !leaves_rows_alone(s, batch)) {
+        s->count = 0;
+    }
+    return rc == MDB_NOTFOUND ? 0 : rc;
+}
+
+int lmdb_repack_with(struct lmdb *l, MDB_txn *txn, const struct backend_batch *batch, int (*apply)(void *arg),
+                     void *arg)
+{
+    struct repack_slice s = {.l = l, .sparse_percent = SPARSE_IN_COMMIT};
+    int rc = batch->count == 0 ? 0 : plan_moves_with(&s, txn, batch);
+    if (rc == 0) {
+        rc = apply(arg);
+    }
+    if (rc == 0) {
+        rc = move_rows(&s, txn);
+    }
+    slice_free(&s);
+    return rc;
+}
+
+/* --- in slices ---------------------------------------------------------------------------------------------------- */
+
 /* Reads leaves until the budget is reached. *next becomes the first unread key, or empty at the table's end. */
-static int find_sparse_leaves(struct slice *s, MDB_cursor *c, struct buffer *next)
+static int find_sparse_leaves(struct repack_slice *s, MDB_cursor *c, struct buffer *next)
 {
     MDB_val k = {.mv_size = next->len, .mv_data = next->data}, v;
     int rc = mdb_cursor_get(c, &k, &v, next->len == 0 ? MDB_FIRST : MDB_SET_RANGE);
@@ -191,7 +350,7 @@ static int find_sparse_leaves(struct slice *s, MDB_cursor *c, struct buffer *nex
     return rc;
 }
 
-static int plan_moves(struct slice *s, struct buffer *next)
+static int plan_moves(struct repack_slice *s, struct buffer *next)
 {
     struct backend_read *r;
     MDB_cursor *c;
@@ -208,33 +367,7 @@ static int plan_moves(struct slice *s, struct buffer *next)
     return rc == 0 ? 0 : lmdb_fail(s->l, rc, "repack");
 }
 
-static int put_rows(struct slice *s, MDB_txn *txn, bool later)
-{
-    int rc = 0;
-    for (const struct moved *row = s->moved; row < s->moved + s->count && rc == 0; row++) {
-        if (row->later == later) {
-            MDB_val k = {.mv_size = row->key_len, .mv_data = s->rows.data + row->at};
-            MDB_val v = {.mv_size = row->value_len, .mv_data = s->rows.data + row->at + k.mv_size};
-            rc = mdb_put(txn, s->l->tables[BACKEND_KEY], &k, &v, MDB_NOOVERWRITE);
-        }
-    }
-    return rc;
-}
-
-static int move_rows(struct slice *s, MDB_txn *txn)
-{
-    int rc = 0;
-    for (size_t i = 0; i < s->count && rc == 0; i++) {
-        MDB_val k = {.mv_size = s->moved[i].key_len, .mv_data = s->rows.data + s->moved[i].at};
-        rc = mdb_del(txn, s->l->tables[BACKEND_KEY], &k, NULL);
-    }
-    if (rc == 0) {
-        rc = put_rows(s, txn, false);
-    }
-    return rc != 0 ? rc : put_rows(s, txn, true);
-}
-
-static int rewrite(struct slice *s)
+static int rewrite(struct repack_slice *s)
 {
     MDB_txn *txn;
     int error = lmdb_txn_begin(s->l, &txn, "repack");
@@ -251,7 +384,7 @@ static int rewrite(struct slice *s)
 
 int lmdb_repack(struct backend *b, size_t budget_bytes, struct buffer *cursor)
 {
-    struct slice s = {.l = (struct lmdb *)b, .budget = budget_bytes};
+    struct repack_slice s = {.l = (struct lmdb *)b, .budget = budget_bytes, .sparse_percent = SPARSE_IN_SLICE};
     CHECK(!s.l->read_only);
     if (s.l->failed) {
         return ERR_IO;
@@ -270,7 +403,6 @@ int lmdb_repack(struct backend *b, size_t budget_bytes, struct buffer *cursor)
         buffer_append(cursor, next.data, next.len);
     }
     buffer_free(&next);
-    buffer_free(&s.rows);
-    free(s.moved);
+    slice_free(&s);
     return error;
 }

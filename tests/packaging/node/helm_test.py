@@ -331,7 +331,7 @@ def prepare(cluster):
     cluster.node.load_image("kedge.tar")
     cluster.node.run("ctr -n k8s.io images tag registry.example.org/kedge:test "
                      "registry.example.com/kedge:latest docker.io/library/kedge:latest")
-    cluster.add_volumes(30, "8Gi", "ReadWriteOnce")
+    cluster.add_volumes(30, "12Gi", "ReadWriteOnce")
     cluster.add_volumes(3, "50Gi", "ReadWriteMany")
 
 

@@ -88,14 +88,26 @@ labels:
 {{- end -}}
 
 {{/*
-"true" if the release was created with a limit for its WAL archive. An existing release must keep what it keeps today, and
-`helm template` cannot tell a new release from an existing one: its lookup returns nothing, not even an empty list.
+"true" if this release is certainly new, so that it can take new defaults. `helm template` cannot tell a new release from an existing
+one: its lookup returns nothing, not even an empty list.
 */}}
+{{- define "kedge.isNew" -}}
+{{- if and .Release.IsInstall .Values.bootstrap (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}true{{ end -}}
+{{- end -}}
+
+{{/* The value `storage` with a size, as JSON. Kubernetes cannot change the size of an existing release, whose default was 8Gi. */}}
+{{- define "kedge.storage" -}}
+{{- $default := ternary "12Gi" "8Gi" (not (empty (include "kedge.isNew" .))) -}}
+{{- $size := .Values.storage.size | default (include "kedge.installed" . | fromJson | dig "storage" "size" $default) -}}
+{{- dict "size" $size "className" .Values.storage.className | toJson -}}
+{{- end -}}
+
+{{/* "true" if the release was created with a limit for its WAL archive. An existing release must keep what it keeps today. */}}
 {{- define "kedge.limitsWAL" -}}
 {{- with include "kedge.installed" . | fromJson -}}
 {{- if .limitsWAL }}true{{ end -}}
 {{- else -}}
-{{- if and .Release.IsInstall .Values.bootstrap (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}true{{ end -}}
+{{- include "kedge.isNew" . -}}
 {{- end -}}
 {{- end -}}
 

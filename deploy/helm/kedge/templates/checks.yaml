@@ -78,7 +78,7 @@
 {{- if and $running (ne $installed.tls .Values.tls.source) (ne .Values.tls.source "existing") }}
 {{- fail "a new tls.source brings a new CA, which the running members would reject: first upgrade with stopped=true" }}
 {{- end }}
-{{- if ne (toJson $installed.storage) (toJson .Values.storage) }}
+{{- if ne (toJson $installed.storage) (include "kedge.storage" .) }}
 {{- fail "Kubernetes cannot change a StatefulSet's storage: keep these values, and resize each PersistentVolumeClaim instead" }}
 {{- end }}
 {{- else if .Release.IsInstall }}

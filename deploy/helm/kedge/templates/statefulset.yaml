@@ -15,7 +15,7 @@ metadata:
   {{- include "kedge.metadata" (list . "") | nindent 2 }}
   annotations:
     # The next upgrade compares its values with these.
-    kedge/installed: {{ dict "replicas" .Values.replicas "tls" .Values.tls.source "storage" .Values.storage "restores" $restores "limitsWAL" (not (empty (include "kedge.limitsWAL" .))) | toJson | quote }}
+    kedge/installed: {{ dict "replicas" .Values.replicas "tls" .Values.tls.source "storage" (include "kedge.storage" . | fromJson) "restores" $restores "limitsWAL" (not (empty (include "kedge.limitsWAL" .))) | toJson | quote }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ ternary 0 .Values.replicas .Values.stopped }}
@@ -239,4 +239,4 @@ spec:
         {{- with .Values.storage.className }}
         storageClassName: {{ quote . }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        resources: {requests: {storage: {{ (include "kedge.storage" . | fromJson).size }}}}

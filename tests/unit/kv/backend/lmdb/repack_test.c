@@ -1,4 +1,5 @@
 /* Repacking works for values of any size: it bounds the padding, keeps every record, and soon has nothing left to do. */
+#include "base/error.h"
 #include "base/random.h"
 #include "kv/backend/backend.h"
 #include <inttypes.h>
@@ -15,6 +16,7 @@ enum { KEY_BYTES = 17, DATA_BYTES = 2 << 20, OTHER_TABLES_BYTES = 32 << 10, LARG
 struct table {
     struct backend *backend;
     struct random random;
+    bool backward; /* a commit repacks only for sorted deletes, so the slices then do all the work */
     size_t count, kept;
     uint8_t (*keys)[KEY_BYTES];
     struct backend_op *puts, *deletes;
@@ -22,8 +24,20 @@ struct table {
 
 static uint8_t pattern[LARGEST_VALUE + 256];
 
-/* Writes values of `least` to `most` bytes, and deletes all but one in `one_in`: evenly, or at random. */
-static void age(struct table *t, size_t least, size_t most, size_t one_in, bool evenly)
+static uint64_t written_bytes(void)
+{
+    char line[100];
+    FILE *io = fopen("/proc/self/io", "r");
+    assert_non_null(io);
+    while (fgets(line, sizeof line, io) != NULL && strncmp(line, "wchar:", 6) != 0) {
+    }
+    fclose(io);
+    return strtoull(line + 6, NULL, 10);
+}
+
+/* Writes values of `least` to `most` bytes, and deletes all but one in `one_in`: evenly, or at random. Returns the
+ * bytes that the deletes wrote. */
+static uint64_t age(struct table *t, size_t least, size_t most, size_t one_in, bool evenly)
 {
     t->count = 2 * DATA_BYTES / (least + most);
     t->keys = calloc(t->count, KEY_BYTES);
@@ -44,18 +58,14 @@ static void age(struct table *t, size_t least, size_t most, size_t one_in, bool 
             t->deletes[deleted++] = (struct backend_op){BACKEND_DELETE, BACKEND_KEY, t->puts[i].key, {0}};
         }
     }
-    assert_int_equal(backend_commit(t->backend, &(struct backend_batch){.ops = t->deletes, .count = deleted}), 0);
-}
-
-static uint64_t written_bytes(void)
-{
-    char line[100];
-    FILE *io = fopen("/proc/self/io", "r");
-    assert_non_null(io);
-    while (fgets(line, sizeof line, io) != NULL && strncmp(line, "wchar:", 6) != 0) {
+    for (size_t i = 0; i < deleted / 2 && t->backward; i++) {
+        const struct backend_op op = t->deletes[i];
+        t->deletes[i] = t->deletes[deleted - 1 - i];
+        t->deletes[deleted - 1 - i] = op;
     }
-    fclose(io);
-    return strtoull(line + 6, NULL, 10);
+    const uint64_t before = written_bytes();
+    assert_int_equal(backend_commit(t->backend, &(struct backend_batch){.ops = t->deletes, .count = deleted}), 0);
+    return written_bytes() - before;
 }
 
 /* Returns the bytes written. */
@@ -79,13 +89,16 @@ static void expect_records(const struct table *t)
         assert_int_equal(backend_get(read, BACKEND_KEY, t->puts[i].key, &value), 0);
         assert_true(bytes_equal(value, t->puts[i].value));
     }
+    for (size_t i = 0; i < t->count - t->kept; i++) {
+        assert_int_equal(backend_get(read, BACKEND_KEY, t->deletes[i].key, &(struct bytes){0}), ERR_ABSENT);
+    }
     backend_read_end(read);
 }
 
-static void check_sizes(size_t least, size_t most, size_t one_in, bool evenly)
+static void check_sizes(size_t least, size_t most, size_t one_in, bool evenly, bool backward)
 {
     char path[] = "/tmp/kedge-repack-XXXXXX", lock[sizeof path + 5];
-    struct table t = {0};
+    struct table t = {.backward = backward};
     close(mkstemp(path));
     snprintf(lock, sizeof lock, "%s-lock", path);
     unlink(path);
@@ -94,15 +107,20 @@ static void check_sizes(size_t least, size_t most, size_t one_in, bool evenly)
     unlink(path);
     unlink(lock);
     random_seed(&t.random, least + most);
-    age(&t, least, most, one_in, evenly);
-    repack(&t);
+    const uint64_t deleting = age(&t, least, most, one_in, evenly), written = deleting + repack(&t);
     const struct backend_stats stats = backend_stats(t.backend);
     repack(&t);
+    repack(&t);
     const uint64_t again = repack(&t);
-    if (stats.size_in_use_bytes > 2 * stats.data_bytes + OTHER_TABLES_BYTES || again > stats.data_bytes / 6) {
+    /* In a mix, a leaf that refers to overflow pages may stay sparse. The slices alone leave a little more too. */
+    const uint64_t padded = 2 * stats.data_bytes + (least == most && !backward ? 0 : stats.data_bytes / 4);
+    if (stats.size_in_use_bytes > padded + OTHER_TABLES_BYTES || again > stats.data_bytes / 16) {
         fail_msg("one in %zu values of %zu to %zu bytes: %" PRIu64 " bytes take %" PRIu64
-                 ", and a third pass wrote %" PRIu64,
+                 ", and a fourth pass wrote %" PRIu64,
                  one_in, least, most, stats.data_bytes, stats.size_in_use_bytes, again);
+    }
+    if (!backward && least == most && evenly) { /* each leaf is written once */
+        assert_in_range(written, 0, stats.size_in_use_bytes / 10 * 11 + OTHER_TABLES_BYTES);
     }
     expect_records(&t);
     backend_close(t.backend);
@@ -122,9 +140,11 @@ static void test_any_sizes_of_values(void **state)
         pattern[i] = (uint8_t)(i * 7);
     }
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
-        check_sizes(sizes[i][0], sizes[i][1], 2, true);
-        check_sizes(sizes[i][0], sizes[i][1], 2, false);
-        check_sizes(sizes[i][0], sizes[i][1], 3, false);
+        for (int backward = 0; backward < 2; backward++) {
+            check_sizes(sizes[i][0], sizes[i][1], 2, true, backward);
+            check_sizes(sizes[i][0], sizes[i][1], 2, false, backward);
+            check_sizes(sizes[i][0], sizes[i][1], 3, false, backward);
+        }
     }
 }
 
