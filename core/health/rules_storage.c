@@ -349,8 +349,26 @@ static const char *space_remedy(const Kedgepb__Vitals *vitals)
                              : "run kedgectl defrag on the member to release its free pages; ";
 }
 
+/* The first of the member's file systems that has less free space than it needs, or NULL. */
+static const Kedgepb__Disk *low_disk(const struct member_view *member)
+{
+    for (size_t i = 0; i < member->vitals->n_disks; i++) {
+        if (member->vitals->disks[i]->free_bytes < member->vitals->disks[i]->needed_bytes) {
+            return member->vitals->disks[i];
+        }
+    }
+    return NULL;
+}
+
 static const char *space_advice(const struct cluster_view *view, const struct member_view *member)
 {
+    const Kedgepb__Disk *disk = low_disk(member);
+    if (disk != NULL && !disk->wal) {
+        return view_printf(
+            view,
+            "first free up disk space on %s, or enlarge its volume, because no defragmentation fits; " NO_SPACE_GUIDE,
+            member->name);
+    }
     return view_printf(view, "%s%s; " NO_SPACE_GUIDE, space_remedy(member->vitals), top_advice(view, member));
 }
 
@@ -398,17 +416,6 @@ static void check_quota(struct report *report)
                         view_duration(view, (int64_t)growth->full_in_s), largest_prefix(view, growing.members[0])),
             view_printf(view, "%s; check that the history is compacted", top_advice(view, growing.members[0])));
     }
-}
-
-/* The first of the member's file systems that has less free space than it needs, or NULL. */
-static const Kedgepb__Disk *low_disk(const struct member_view *member)
-{
-    for (size_t i = 0; i < member->vitals->n_disks; i++) {
-        if (member->vitals->disks[i]->free_bytes < member->vitals->disks[i]->needed_bytes) {
-            return member->vitals->disks[i];
-        }
-    }
-    return NULL;
 }
 
 static bool has_low_disk(const struct cluster_view *view, const struct member_view *member)

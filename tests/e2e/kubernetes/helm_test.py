@@ -268,3 +268,21 @@ def test_the_life_of_a_release(stack):
                      the_job_of_a_failed_upgrade_adds_no_member_to_a_smaller_cluster,
                      volumes_from_before_a_restore_start_no_second_cluster,
                      a_rollback_to_a_smaller_stopped_revision_removes_members_first], site)
+
+
+def test_only_a_new_release_takes_the_default_size_of_its_volumes(stack):
+    site = Site()
+    stack.callback(site.bucket.close)
+    site.store.start()
+    site.plane.start_server(300)
+
+    def size_after(command, values=""):
+        site.sh(f"helm {command} {CHART} --no-hooks --set tls.source=existing,tls.existing.memberSecret=m,tls.existing.adminSecret=a,"
+                f"tls.existing.memberCommonName=peer{values}")
+        return site.sh("kubectl get statefulset kedge -o jsonpath={..resources.requests.storage}")
+
+    assert size_after("install kedge --namespace=default --create-namespace") == "12Gi"
+    assert size_after("upgrade kedge") == "12Gi"
+    site.sh("helm uninstall kedge --no-hooks")
+    assert size_after("install kedge", ",storage.size=8Gi") == "8Gi"
+    assert size_after("upgrade kedge --reset-values") == "8Gi"

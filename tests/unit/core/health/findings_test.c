@@ -797,6 +797,16 @@ static void test_few_large_objects_are_a_flood_but_their_history_is_not(void **s
     }
 }
 
+static void test_a_full_database_without_room_to_defragment_needs_disk_space_first(void **state)
+{
+    (void)state;
+    raise_alarm(FIRST_ID + C, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    m[C].vitals.size = 1990000000;
+    m[C].vitals.in_use = 1510000000;
+    give_disk(C, 200000000);
+    expect_advice("first free up disk space on c", true);
+}
+
 static void test_quota_findings_name_the_prefix_and_the_remedy(void **state)
 {
     (void)state;
@@ -1113,6 +1123,7 @@ int main(void)
         cmocka_unit_test_setup(test_planned_states_are_no_findings, set_up),
         cmocka_unit_test_setup(test_stray_handshakes_and_enough_space_are_healthy, set_up),
         cmocka_unit_test_setup(test_few_large_objects_are_a_flood_but_their_history_is_not, set_up),
+        cmocka_unit_test_setup(test_a_full_database_without_room_to_defragment_needs_disk_space_first, set_up),
         cmocka_unit_test_setup(test_quota_findings_name_the_prefix_and_the_remedy, set_up),
         cmocka_unit_test_setup(test_sentences_name_the_right_thing, set_up),
         cmocka_unit_test_setup(test_a_joining_member_is_no_partition, set_up),
