@@ -200,6 +200,9 @@ static void yield_if_younger(struct core *core, const Kedgepb__History *own, con
     struct arena arena = {0};
     const bool may_yield = core->env->damaged != NULL && raft_status(core->raft).voter &&
                            other->standing->cluster_id == core->config.cluster_id;
+    if (may_yield) {
+        repair_lost_log_refused(core, other->member_id);
+    }
     if (may_yield && was_restored_alone(core, own, other)) {
         repair_lost_log_report(
             core, CORE_DAMAGE_DIVERGED,

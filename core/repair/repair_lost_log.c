@@ -144,6 +144,16 @@ static void ask_members(struct core *core, uint64_t id)
     core->env->peer_call(core->env, &log->call);
 }
 
+/* A cluster that was once restored has another fingerprint than a bootstrap, so the fence keeps its messages away. The list
+ * of its members still passes. A restored founder has data of its own, and stays in conflict for the operator to decide. */
+void repair_lost_log_refused(struct core *core, uint64_t id)
+{
+    if (core->repair.log.founding && core_lineage(core)->fingerprint == KV_FINGERPRINT_EMPTY &&
+        kv_member(core->kv, id) != NULL && !repair_peer_heard(core, id)->checked) {
+        ask_members(core, id);
+    }
+}
+
 /* Does the message ask for a vote or an acknowledgement, on behalf of a log that may be past the bootstrap? In an
  * ordinary bootstrap it does not: the first leader campaigns with the bootstrap entries alone. */
 static bool implies_history(struct repair_peer *peer, const struct raft_message *message)
