@@ -91,6 +91,7 @@ LIBSUPPORT := $(B)/libsupport.a
 NAMES    := kedge kedgectl kedgeutl
 PROGRAMS := $(addprefix $(BIN)/,$(NAMES))
 SIM_BIN  := $(BIN)/kedge-sim
+OLD_BIN  := $(BIN)/make-old-member
 # T=kv or T=kv/apply runs only those tests. Without T, all run that have not opted out (tests/runners/select-tests).
 UNIT_RUN := $(if $(T),$(filter $(patsubst %,tests/unit/%%,$(T)),$(UNIT_C)),$(shell tests/runners/select-tests '$(SANITIZE)' $(UNIT_C)))
 # The tests of the peer transport wait longest for timers, so they start first.
@@ -186,6 +187,15 @@ $(BIN)/kedge-sim: $(B)/chaos/sim/main.o $(LIBSIM) $(LIBSUPPORT) $(LIBCMD) $(LIBK
 	@mkdir -p $(@D)
 	$(link) $(LDLIBS)
 
+$(OLD_BIN): $(call obj,$(wildcard chaos/old/*.c) tests/support/memory_member.c) $(LIBKEDGE)
+	@mkdir -p $(@D)
+	$(link) $(LDLIBS)
+
+# For tests/runners/run-old-canaries: a copy of one file with a planted bug takes the place of the original.
+build/planted/%/kedge: $(B)/build/planted/%.o $(B)/cmd/kedge/main.o $(B)/commit.o $(LIBCMD) $(LIBKEDGE)
+	@mkdir -p $(@D)
+	$(link) $(LDLIBS)
+
 $(BIN)/bench/load: $(call obj,$(LOAD_C)) $(LIBKEDGE)
 	@mkdir -p $(@D)
 	$(link) $(LDLIBS)
@@ -259,7 +269,7 @@ unit: $(UNIT_BIN) ## unit tests (cmocka); T="kv/apply base": only those whose pa
 
 .PHONY: unit-programs test-programs
 unit-programs: $(UNIT_BIN)
-test-programs: $(UNIT_BIN) $(SIM_BIN)
+test-programs: $(UNIT_BIN) $(SIM_BIN) $(OLD_BIN)
 
 # A name in E2E is a file or else a directory, and -NAME leaves it out. Three files are also known by another name.
 e2e_alias = $(patsubst backup_hang,hang,$(patsubst status_page,page,$(1:etcdctl34_cluster=etcdctl34)))
@@ -272,7 +282,7 @@ E2E_IGNORED = $(foreach name,$(filter -%,$(E2E)),$(call e2e_path,$(name:-%=%)))
 E2E_DIST = loadfile
 E2E_JOBS = -n $(or $(KEDGE_TEST_JOBS),$$((3 * $$(nproc)))) $(if $(filter-out %.py,$(E2E_PATHS)),,--maxprocesses=$(words $(E2E_PATHS)))
 .PHONY: e2e
-e2e: $(PROGRAMS) ## end-to-end tests (pytest); E2E="lock backup/": only these files and directories; MARKERS=exposed
+e2e: $(PROGRAMS) $(OLD_BIN) ## end-to-end tests (pytest); E2E="lock backup/": only these files and directories; MARKERS=exposed
 	@KEDGE_BIN=$(BIN) PYTHONHASHSEED=1 /usr/bin/pytest $(if $(KEDGE_TEST_VERBOSE),-v -rA,-q) $(E2E_JOBS) -m '$(MARKERS)' \
 	    --dist=$(E2E_DIST) $(KEDGE_TEST_TIMEOUT:%=--timeout=%) $(E2E_IGNORED:%=--ignore=%) $(E2E_PATHS)
 

@@ -34,6 +34,7 @@
     X(REPLACED_ENTRIES_RETURN, "entries that a snapshot replaced are read back from the log")                          \
     X(REVOKED_YET_ALLOWED, "a read is authorized against the permissions its member knew on arrival")                  \
     X(NESTED_UNJUDGED, "operations of a nested txn skip the permission check")                                         \
+    X(INDEX_OF_32_BITS, "the database stores only the low 32 bits of the applied index")                               \
     X(OLD_ID_KEPT, "a member that lost its disk or the end of its log comes back under its old id")                    \
     X(REBUILD_DROPS_TAIL, "a rebuild of the database drops the log entries after the snapshot")                        \
     X(REBUILD_DELETES, "a peer's snapshot overwrites the old database")                                                \
@@ -71,6 +72,8 @@
 enum canary { CANARY_NONE, CANARIES(CANARY_NUMBER) CANARY_COUNT, SOAK_CANARIES(CANARY_NUMBER) CANARY_END };
 #undef CANARY_NUMBER
 
+/* Only an old cluster shows this one, so the simulator starts at its old seeds. */
+#define CANARY_OF_OLD_AGE CANARY_INDEX_OF_32_BITS
 /* This canary and those after it concern repairs. The simulator finds them in damage mode. */
 #define CANARY_FIRST_OF_DAMAGE CANARY_OLD_ID_KEPT
 /* This one and those after it are about backups: chaos/recovery finds them. */

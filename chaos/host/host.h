@@ -6,6 +6,7 @@
 #define CHAOS_HOST_HOST_H
 
 #include "base/random.h"
+#include "chaos/old/old_member.h"
 #include "core/health/vitals.h"
 #include "core/member/log_jobs.h"
 #include "raft/peer/identity.h"
@@ -184,6 +185,9 @@ uint64_t machine_deadline(const struct machine *m);
 /* A snapshot of a running member, with every applied entry. False if it cannot make one now. */
 bool machine_export(struct machine *m, struct buffer *out, struct raft_position *at);
 void machine_scrub(struct machine *m);
+
+/* Fills the machine's empty volume with the files of a founder of an old cluster. `members` has one bit for each slot. */
+void machine_age(struct machine *m, unsigned members, struct old_counters counters);
 
 /* `kedgeutl snapshot restore` for this machine, into *out, which the caller frees in any case. The caller sets the source
  * in `config`; `members` has one bit for each slot. Returns NULL, or an error in the arena. */

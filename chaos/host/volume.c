@@ -84,6 +84,38 @@ struct wal_config machine_wal(const struct machine *m, const struct volume *volu
                                .reserve_bytes = 1024};
 }
 
+static size_t list_members(const struct network *network, unsigned members, struct snapshot_restore_member *listed,
+                           const char **urls)
+{
+    size_t count = 0;
+    for (unsigned slot = 0; slot < network->count; slot++) {
+        urls[slot] = network->members[slot].peer_urls.items[0].text;
+        if ((members >> slot & 1) != 0) {
+            listed[count++] = (struct snapshot_restore_member){network->members[slot].name, &urls[slot], 1};
+        }
+    }
+    return count;
+}
+
+void machine_age(struct machine *m, unsigned members, struct old_counters counters)
+{
+    struct snapshot_restore_member listed[MACHINES_MAX];
+    const char *urls[MACHINES_MAX];
+    m->volume.backend = backend_open_memory();
+    volume_use_clock(&m->volume, m);
+    struct old_member old = {.name = m->network->members[m->slot].name,
+                             .token = m->network->token,
+                             .members = listed,
+                             .member_count = list_members(m->network, members, listed, urls),
+                             .counters = counters,
+                             .now_s = machine_wall_ms(m) / 1000,
+                             .sparse_timeline = true,
+                             .backend = m->volume.backend,
+                             .wal = machine_wal(m, &m->volume),
+                             .data_dir = HOST_DATA_DIR};
+    old_member_make(&old);
+}
+
 const char *machine_restore(const struct machine *m, unsigned members, struct snapshot_restore_config config,
                             struct volume *out, struct snapshot_restore_result *result, struct arena *arena)
 {
@@ -94,13 +126,7 @@ const char *machine_restore(const struct machine *m, unsigned members, struct sn
     volume_use_clock(out, m);
     out->backend = backend_open_memory();
     const struct wal_config wal = machine_wal(m, out);
-    for (unsigned slot = 0; slot < network->count; slot++) {
-        urls[slot] = network->members[slot].peer_urls.items[0].text;
-        if ((members >> slot & 1) != 0) {
-            listed[config.member_count++] =
-                (struct snapshot_restore_member){network->members[slot].name, &urls[slot], 1};
-        }
-    }
+    config.member_count = list_members(network, members, listed, urls);
     config.file = "the snapshot";
     config.data_dir = HOST_SNAP_DIR;
     config.members = listed;

@@ -62,6 +62,7 @@ struct origin_options {
     unsigned clocks;  /* which offsets the hosts' clocks have; 0 = none */
     bool grown, short_wal, keeps_spare;
     bool stored; /* the databases have every write; otherwise the last ones are only in the WAL */
+    bool old;    /* the founders start on the files of chaos/old/old_member.h */
 };
 
 /* These follow from the cell and a seed. */

@@ -5,7 +5,10 @@
 #include "base/check.h"
 #include <stdlib.h>
 
-enum { ORIGINS_MAX = CLOCK_PATTERNS * 16 * (MACHINES_MAX + 1) * MACHINES_MAX };
+enum { YOUNG_ORIGINS = CLOCK_PATTERNS * 16 * (MACHINES_MAX + 1) * MACHINES_MAX, ORIGINS_MAX = 2 * YOUNG_ORIGINS };
+
+/* The index and the revision of an old origin pass 2^32 during its writes, and the term at the next election. */
+enum { ENTRIES_LEFT = 6 + WRITE_AFTER_COPY, TERMS_LEFT = 2, REVISIONS_LEFT = WRITE_AFTER_COPY };
 
 static struct origin *origins[ORIGINS_MAX];
 
@@ -13,7 +16,8 @@ static size_t number_of(const struct origin_options *o)
 {
     const unsigned flags =
         (o->grown ? 1U : 0) | (o->short_wal ? 2U : 0) | (o->keeps_spare ? 4U : 0) | (o->stored ? 8U : 0);
-    return o->clocks + CLOCK_PATTERNS * (flags + 16 * (o->lagging + (MACHINES_MAX + 1) * (o->members - 1)));
+    return o->clocks + CLOCK_PATTERNS * (flags + 16 * (o->lagging + (MACHINES_MAX + 1) * (o->members - 1))) +
+           (o->old ? YOUNG_ORIGINS : 0);
 }
 
 static void start_cluster(struct trial *t)
@@ -27,6 +31,10 @@ static void start_cluster(struct trial *t)
     {
         m->machine.flags.initial = t->cell.grown ? 1 : trial_slots(t);
         if (m == first || !t->cell.grown) {
+            if (t->options.origin.old) {
+                machine_age(&m->machine, m->machine.flags.initial,
+                            old_counters_below(ENTRIES_LEFT, TERMS_LEFT, REVISIONS_LEFT));
+            }
             member_start(m);
             continue;
         }

@@ -256,7 +256,8 @@ void trial_run(const struct cell *cell, uint64_t seed, bool verbose, struct sim_
     struct random random;
     cell_name(cell, name);
     random_seed(&random, seed * UINT64_C(0x100000001b3) ^ crc32c(0, name, strlen(name)));
-    const struct cell_options options = cell_options(cell, &random);
+    struct cell_options options = cell_options(cell, &random);
+    options.origin.old = (seed & SIM_SEED_OLD) != 0;
     struct trial *t = trial_new(cell, &options, random_next(&random), verbose, result);
     set_up(t);
     const uint64_t begun_ms = t->now_ms;

@@ -73,6 +73,9 @@ static void notice_gap(struct node *n)
 static void notice_applied(struct node *n)
 {
     const uint64_t applied = n->machine.core == NULL ? 0 : kv_applied_index(core_kv(n->machine.core));
+    if (n->applied + APPLY_TIMES < applied) {
+        n->applied = applied - APPLY_TIMES;
+    }
     while (n->applied < applied) {
         n->applied_ms[++n->applied % APPLY_TIMES] = n->world->now_ms;
     }

@@ -32,6 +32,7 @@ void recovery_run(uint64_t seed, bool verbose, struct sim_result *result)
     struct world *w = mem_alloc(sizeof *w);
     *result = (struct sim_result){0};
     *w = (struct world){.result = result, .verbose = verbose, .now_ms = 1000, .ages = seed % 100 == 7};
+    w->starts_old = (seed & SIM_SEED_OLD) != 0;
     random_seed(&w->random, seed);
     choose_settings(w);
     bucket_open(w);

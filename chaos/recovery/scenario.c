@@ -33,6 +33,21 @@ static void bootstrap(struct cluster *c)
     announce(c, RECOVERY_BOOTSTRAPPED, i);
 }
 
+/* Its counters pass 2^32 within the first generation's writes and elections. */
+static void make_old(struct cluster *c)
+{
+    struct world *w = c->world;
+    const uint64_t entries = world_between(w, 1, 100), terms = world_between(w, 1, 3);
+    const struct old_counters counters = old_counters_below(entries, terms, world_between(w, 1, 50));
+    for (unsigned slot = 0; slot < c->size; slot++) {
+        machine_age(&c->nodes[slot].machine, cluster_slots(c), counters);
+    }
+    struct incarnation *i = c->nodes[0].incarnation;
+    i->applied = counters.at.index;
+    history_bump(i, counters.revision, w->now_ms);
+    i->inherited = i->count; /* from before the run */
+}
+
 static struct incarnation *begin_restored(struct world *w, const struct restore *r)
 {
     struct incarnation *i = history_begin(&w->oracle, BIRTH_RESTORE, r->source, r->state + 1);
@@ -348,6 +363,9 @@ void scenario_run(struct world *w)
     struct copy copy = {0};
     production->size = world_one_in(w, 4) && !w->ages ? 1 : NODES;
     bootstrap(production);
+    if (w->starts_old) {
+        make_old(production);
+    }
     cluster_start(production);
     if (w->ages) {
         age_run(w);

@@ -96,7 +96,8 @@ struct world {
     /* settings, from the seed */
     struct backup_agent_config backups;
     bool per_member, short_wal, defers_commits, breaks_files, breaks_clocks;
-    bool ages; /* age.c runs instead of the generations */
+    bool ages;       /* age.c runs instead of the generations */
+    bool starts_old; /* the first generation starts on the files of chaos/old/old_member.h */
 
     bool files_broken, clocks_broken; /* at some time */
 };

@@ -175,11 +175,11 @@ static void archive(struct sim *s, struct sim_archive *a, struct sim_member *m)
     struct backup_archive work = {
         .store = &a->store, .wal = m->wal, .member_id = m->id, .cluster_id = CLUSTER, .lineage = LINEAGE};
     uint64_t stored = kv_stats(m->kv).stored_index;
-    if (stored == 0 || stored > s->check.log_count || backup_archive_find_end(&work, stored) != 0) {
+    if (stored <= s->check.log_skipped || stored > s->check.log_count || backup_archive_find_end(&work, stored) != 0) {
         return;
     }
     const struct backup_moment now = {
-        .time_s = wall_s(s), .index = stored, .revision = s->check.log[stored - 1].revision};
+        .time_s = wall_s(s), .index = stored, .revision = sim_entry_at(&s->check, stored)->revision};
     int error = backup_archive_write(&work, &now, 1);
     while (error == 0 && work.last.index < now.index && work.need != BACKUP_NEED_DIVERGED) {
         error = backup_archive_write(&work, &now, 1);

@@ -22,14 +22,16 @@ struct sim_shadow_entry {
 
 /* A member's log as it was given to the disk. */
 struct sim_shadow {
-    struct sim_shadow_entry *entries; /* [i] = entry i + 1 */
-    size_t count, capacity;
+    struct sim_shadow_entry *entries;  /* see sim_shadow_at */
+    size_t skipped;                    /* so many entries are from before the run, and are not kept */
+    size_t count, capacity;            /* count includes the skipped ones */
     uint64_t durable;                  /* entries up to here are synced and were not replaced since */
     uint64_t applied;                  /* compared with the others */
     struct raft_hard_state hard_state; /* synced */
     uint64_t led_term, commit;         /* of the newest term that it led: commit index known then */
 };
 
+struct sim_shadow_entry *sim_shadow_at(const struct sim_shadow *shadow, uint64_t index);
 void sim_shadow_free(struct sim_shadow *shadow);
 /* A save is on its way to the disk; it is synced. */
 void sim_check_saving(struct sim_member *m, const struct raft_entry *entries, size_t count);
@@ -156,7 +158,8 @@ void sim_check_liveness(struct sim *s);        /* after each moment */
 
 struct sim_check {
     struct model model;
-    struct sim_entry *log; /* [i] = entry i + 1, as it was applied */
+    struct sim_entry *log; /* as it was applied; see sim_entry_at */
+    size_t log_skipped;    /* as in a shadow */
     size_t log_count, log_capacity;
     struct sim_table known;     /* (index, term) of each entry that was ever saved: its digest */
     struct sim_table leaders;   /* term: id */
@@ -187,5 +190,8 @@ struct sim_check {
 
 void sim_check_init(struct sim *s);
 void sim_check_free(struct sim *s);
+/* The common log of an old cluster begins with this entry, after which the model has its present state. */
+void sim_check_begin_at(struct sim *s, struct raft_position at);
+const struct sim_entry *sim_entry_at(const struct sim_check *c, uint64_t index);
 
 #endif

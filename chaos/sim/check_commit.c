@@ -2,6 +2,7 @@
  * must apply the same one there. At that moment a quorum must have it on its disks: only then may anybody be told. The
  * common log is all that the model is fed with; after each turn a member's revision must be the model's as of the
  * same entry, so that an entry applied twice, or not at all, shows at once. */
+#include "base/check.h"
 #include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"
 #include <inttypes.h>
@@ -16,7 +17,7 @@ void sim_check_discarded(struct sim_member *m)
 {
     struct sim_check *c = &m->sim->check;
     for (uint64_t index = c->log_count + 1; index <= m->shadow.durable; index++) {
-        *sim_table_at(&c->discarded, m->id + index) = m->shadow.entries[index - 1].term;
+        *sim_table_at(&c->discarded, m->id + index) = sim_shadow_at(&m->shadow, index)->term;
     }
 }
 
@@ -29,7 +30,7 @@ static bool has_durable(struct sim *s, uint64_t id, uint64_t index, uint64_t ter
     if (sim_table_get(&s->check.discarded, id + index) == term) {
         return true;
     }
-    return m != NULL && m->shadow.durable >= index && m->shadow.entries[index - 1].term == term;
+    return m != NULL && m->shadow.durable >= index && sim_shadow_at(&m->shadow, index)->term == term;
 }
 
 static bool quorum_has(struct sim *s, const struct sim_voters *v, uint64_t index, uint64_t term)
@@ -120,26 +121,42 @@ static void feed(struct sim_member *m, const struct sim_shadow_entry *entry, uin
     arena_free(&arena);
 }
 
-static void add(struct sim_member *m, const struct sim_shadow_entry *entry, uint64_t index)
+const struct sim_entry *sim_entry_at(const struct sim_check *c, uint64_t index)
 {
-    struct sim_check *c = &m->sim->check;
-    check_durable(m, index, entry->term);
-    feed(m, entry, index);
-    sim_check_users(m->sim, index);
-    if (c->log_count == c->log_capacity) {
+    CHECK(index > c->log_skipped && index <= c->log_count);
+    return &c->log[index - c->log_skipped - 1];
+}
+
+static void append(struct sim_check *c, const struct sim_shadow_entry *entry)
+{
+    if (c->log_count - c->log_skipped == c->log_capacity) {
         c->log_capacity = c->log_capacity * 2 + 256;
         c->log = mem_realloc(c->log, c->log_capacity * sizeof *c->log);
     }
-    c->log[c->log_count++] = (struct sim_entry){.term = entry->term,
-                                                .digest = entry->digest,
-                                                .revision = c->model.revision,
-                                                .compacted = c->model.compacted,
-                                                .auth_revision = c->model.auth.revision};
+    c->log[c->log_count++ - c->log_skipped] = (struct sim_entry){.term = entry->term,
+                                                                 .digest = entry->digest,
+                                                                 .revision = c->model.revision,
+                                                                 .compacted = c->model.compacted,
+                                                                 .auth_revision = c->model.auth.revision};
+}
+
+void sim_check_begin_at(struct sim *s, struct raft_position at)
+{
+    s->check.log_count = s->check.log_skipped = at.index - 1;
+    append(&s->check, &(struct sim_shadow_entry){.term = at.term});
+}
+
+static void add(struct sim_member *m, const struct sim_shadow_entry *entry, uint64_t index)
+{
+    check_durable(m, index, entry->term);
+    feed(m, entry, index);
+    sim_check_users(m->sim, index);
+    append(&m->sim->check, entry);
 }
 
 static void compare(struct sim_member *m, const struct sim_shadow_entry *entry, uint64_t index)
 {
-    const struct sim_entry *common = &m->sim->check.log[index - 1];
+    const struct sim_entry *common = sim_entry_at(&m->sim->check, index);
     if (common->term != entry->term || common->digest != entry->digest) {
         sim_fail(m->sim,
                  "member %u applies entry %" PRIu64 " of term %" PRIu64 ", others have applied one of term %" PRIu64,
@@ -151,7 +168,7 @@ static void compare(struct sim_member *m, const struct sim_shadow_entry *entry, 
 
 static void check_revision(struct sim_member *m)
 {
-    const struct sim_entry *last = &m->sim->check.log[m->shadow.applied - 1];
+    const struct sim_entry *last = sim_entry_at(&m->sim->check, m->shadow.applied);
     if (kv_auth(m->kv)->revision != last->auth_revision) {
         sim_fail(m->sim, "member %u: users' revision %" PRIu64 " after entry %" PRIu64 ", the model has %" PRIu64,
                  m->slot, kv_auth(m->kv)->revision, m->shadow.applied, last->auth_revision);
@@ -177,8 +194,14 @@ void sim_check_applied(struct sim_member *m)
                  shadow->applied, shadow->count);
         return;
     }
-    for (uint64_t i = shadow->applied + 1; i <= applied && !m->sim->result->failed; i++) {
-        struct sim_shadow_entry *entry = &shadow->entries[i - 1];
+    if (applied <= m->sim->config.members && applied <= m->sim->check.log_skipped) {
+        shadow->applied =
+            applied; /* it has bootstrapped alone, and nobody has kept the first entries to compare with */
+        return;
+    }
+    const uint64_t done = shadow->applied > shadow->skipped ? shadow->applied : shadow->skipped;
+    for (uint64_t i = done + 1; i <= applied && !m->sim->result->failed; i++) {
+        struct sim_shadow_entry *entry = sim_shadow_at(shadow, i);
         if (i > m->sim->check.log_count) {
             add(m, entry, i);
         } else {

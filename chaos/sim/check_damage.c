@@ -52,7 +52,7 @@ void sim_check_forgotten(struct sim_member *m, const struct wal_contents *log)
     const struct raft_hard_state *has = &log->hard_state, *had = &shadow->hard_state;
     bool lacks = log->last_index < shadow->durable || has->term < had->term ||
                  (has->term == had->term && has->vote != had->vote) ||
-                 (shadow->durable > 0 && log->last_term < shadow->entries[shadow->durable - 1].term);
+                 (shadow->durable > 0 && log->last_term < sim_shadow_at(shadow, shadow->durable)->term);
     if (m->damage.excuse == SIM_LEADER_REMEMBERS && lacks && !m->damage.forgot) {
         note_forgotten(m);
         m->damage.forgot = true;

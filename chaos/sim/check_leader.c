@@ -23,8 +23,8 @@ static void check_complete(struct sim_member *m, uint64_t term)
 {
     const struct sim_check *c = &m->sim->check;
     size_t n = c->log_count;
-    if (n > 0 && c->log[n - 1].term < term &&
-        (m->shadow.count < n || m->shadow.entries[n - 1].term != c->log[n - 1].term)) {
+    if (n > 0 && sim_entry_at(c, n)->term < term &&
+        (m->shadow.count < n || sim_shadow_at(&m->shadow, n)->term != sim_entry_at(c, n)->term)) {
         sim_fail(m->sim, "member %u leads term %" PRIu64 " without entry %zu, which was committed before", m->slot,
                  term, n);
     }

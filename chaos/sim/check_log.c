@@ -5,11 +5,23 @@
  * induction (Raft thesis 3.5). Each member's log is followed as it is written (its shadow), with the mark up to which
  * it was synced; a start must find all of that, and otherwise only entries that were written before. */
 #include "base/bytes.h"
+#include "base/check.h"
 #include "chaos/sim/sim_impl.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define TERM_BITS 24
+#define TERM_BITS 24 /* the terms of one run differ by less */
+
+struct sim_shadow_entry *sim_shadow_at(const struct sim_shadow *shadow, uint64_t index)
+{
+    CHECK(index > shadow->skipped && index <= shadow->count);
+    return &shadow->entries[index - shadow->skipped - 1];
+}
+
+static uint64_t key_of(const struct raft_entry *e)
+{
+    return (e->index << TERM_BITS) + e->term;
+}
 
 static uint64_t digest_of(const struct raft_entry *e, uint64_t term_before)
 {
@@ -24,7 +36,7 @@ static uint64_t digest_of(const struct raft_entry *e, uint64_t term_before)
 
 static void note(struct sim_member *m, const struct raft_entry *e, uint64_t digest)
 {
-    uint64_t *known = sim_table_at(&m->sim->check.known, e->index << TERM_BITS | e->term);
+    uint64_t *known = sim_table_at(&m->sim->check.known, key_of(e));
     if (*known != 0 && *known != digest) {
         sim_fail(m->sim, "member %u has another entry %" PRIu64 " of term %" PRIu64 " than somebody else", m->slot,
                  e->index, e->term);
@@ -34,8 +46,12 @@ static void note(struct sim_member *m, const struct raft_entry *e, uint64_t dige
 
 static void cut_back(struct sim_shadow *shadow, uint64_t count)
 {
-    while (shadow->count > count) {
-        shared_unref(shadow->entries[--shadow->count].data);
+    while (shadow->count > count && shadow->count > shadow->skipped) {
+        shared_unref(sim_shadow_at(shadow, shadow->count)->data);
+        shadow->count--;
+    }
+    if (shadow->count > count) {
+        shadow->count = shadow->skipped = count;
     }
     if (shadow->durable > count) {
         shadow->durable = count;
@@ -44,16 +60,16 @@ static void cut_back(struct sim_shadow *shadow, uint64_t count)
 
 static void append(struct sim_shadow *shadow, struct sim_shadow_entry entry)
 {
-    if (shadow->count == shadow->capacity) {
+    if (shadow->count - shadow->skipped == shadow->capacity) {
         shadow->capacity = shadow->capacity * 2 + 256;
         shadow->entries = mem_realloc(shadow->entries, shadow->capacity * sizeof *shadow->entries);
     }
-    shadow->entries[shadow->count++] = entry;
+    *sim_shadow_at(shadow, ++shadow->count) = entry;
 }
 
 static struct sim_shadow_entry shadow_of(struct sim_member *m, const struct raft_entry *e)
 {
-    uint64_t before = e->index > 1 ? m->shadow.entries[e->index - 2].term : 0;
+    uint64_t before = e->index > 1 ? sim_shadow_at(&m->shadow, e->index - 1)->term : 0;
     struct sim_shadow_entry entry = {.term = e->term, .type = e->type, .digest = digest_of(e, before)};
     note(m, e, entry.digest);
     if (e->data != NULL && e->index > m->shadow.applied) {
@@ -84,7 +100,7 @@ void sim_check_synced(struct sim_member *m, const struct raft_entry *entries, si
     for (size_t i = 0; i < count; i++) {
         const struct raft_entry *e = &entries[i];
         if (e->index == shadow->durable + 1 && e->index <= shadow->count &&
-            shadow->entries[e->index - 1].term == e->term) {
+            sim_shadow_at(shadow, e->index)->term == e->term) {
             shadow->durable = e->index;
         }
     }
@@ -102,9 +118,9 @@ void sim_check_recovered(struct sim_member *m, const struct raft_entry *e)
                  shadow->count + 1);
         return;
     }
-    uint64_t before = e->index > 1 ? shadow->entries[e->index - 2].term : 0, digest = digest_of(e, before);
-    bool same = e->index <= shadow->count && shadow->entries[e->index - 1].digest == digest &&
-                shadow->entries[e->index - 1].term == e->term;
+    uint64_t before = e->index > 1 ? sim_shadow_at(shadow, e->index - 1)->term : 0, digest = digest_of(e, before);
+    bool same = e->index <= shadow->count && sim_shadow_at(shadow, e->index)->digest == digest &&
+                sim_shadow_at(shadow, e->index)->term == e->term;
     if (same) {
         return;
     }
@@ -115,7 +131,7 @@ void sim_check_recovered(struct sim_member *m, const struct raft_entry *e)
         return;
     }
     bool first = e->index <= m->sim->config.members && e->term == 1; /* written when the log was made */
-    if (!first && sim_table_get(&m->sim->check.known, e->index << TERM_BITS | e->term) != digest) {
+    if (!first && sim_table_get(&m->sim->check.known, key_of(e)) != digest) {
         sim_fail(m->sim, "entry %" PRIu64 " of member %u was never written", e->index, m->slot);
         return;
     }
@@ -162,17 +178,19 @@ void sim_check_snapshot(struct sim_member *m, struct raft_position at)
 {
     struct sim_shadow *shadow = &m->shadow;
     const struct sim_check *c = &m->sim->check;
-    if (at.index > c->log_count || c->log[at.index - 1].term != at.term) {
+    if (at.index <= c->log_skipped || at.index > c->log_count || sim_entry_at(c, at.index)->term != at.term) {
         sim_fail(m->sim, "member %u has an image of entry %" PRIu64 ", which was never applied", m->slot, at.index);
         return;
     }
-    if (at.index <= shadow->count && shadow->entries[at.index - 1].term == at.term) {
+    if (at.index <= shadow->count && sim_shadow_at(shadow, at.index)->term == at.term) {
         return;
     }
     m->imaged = true;
     cut_back(shadow, 0);
-    for (uint64_t i = 0; i < at.index; i++) {
-        append(shadow, (struct sim_shadow_entry){.term = c->log[i].term, .digest = c->log[i].digest});
+    shadow->count = shadow->skipped = c->log_skipped;
+    for (uint64_t i = c->log_skipped + 1; i <= at.index; i++) {
+        const struct sim_entry *common = sim_entry_at(c, i);
+        append(shadow, (struct sim_shadow_entry){.term = common->term, .digest = common->digest});
     }
     shadow->durable = at.index;
 }

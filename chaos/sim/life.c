@@ -56,7 +56,7 @@ static bool show_log(struct sim_member *m)
     const struct raft_position snapshot = m->contents.snapshot;
     /* A repair may have written this checkpoint, or the crash came while a received snapshot was recorded. */
     if (snapshot.index > (damage ? 0 : m->shadow.count) ||
-        (snapshot.index > 0 && m->shadow.entries[snapshot.index - 1].term != snapshot.term)) {
+        (snapshot.index > 0 && sim_shadow_at(&m->shadow, snapshot.index)->term != snapshot.term)) {
         sim_check_snapshot(m, snapshot);
         at = m->contents.first_index;
     }

@@ -22,6 +22,7 @@ struct options {
     const char *cell; /* of the matrix */
     bool once;        /* run each seed once only */
     uint64_t hunt;    /* look for a seed that fails, among so many */
+    bool has_seed;
     bool lasting;
     unsigned diagnose; /* is each trouble named, and so many seconds of health too? */
 };
@@ -34,35 +35,37 @@ struct totals {
 
 static int usage(void)
 {
-    fprintf(stderr,
-            "usage: kedge-sim [OPTION...]\n"
-            "  --members N    how many the cluster begins with, 1 to 7 (1)\n"
-            "  --damage       also damage files and disks, which the members must repair\n"
-            "  --recovery     simulate backups and restores over several generations of a cluster\n"
-            "  --matrix       run every cell of the recovery matrix (of 3 members); with --seeds or --for, a sample\n"
-            "  --restores     a sample of the matrix in which a restore or a recovery goes wrong\n"
-            "  --cell NAME    only this cell of the matrix\n"
-            "  --seed N       begin with this seed (1)\n"
-            "  --seeds N      so many seeds, one after the other (1)\n"
-            "  --crashes N    seed after seed, until there were so many crashes\n"
-            "  --for S        fresh seeds for S seconds\n"
-            "  --length S     simulated seconds of each run with more than one member (20 to 120, by the seed)\n"
-            "  --timing T     of commits and watch progress: shipped or etcd (by the seed; shipped in six of seven)\n"
-            "  --fair         nothing goes wrong: for measuring\n"
-            "  --once         each seed once; otherwise twice, the traces must be the same\n"
-            "  --hunt N       stop at the first seed of N that fails, and say how many it took; fail if none does\n"
-            "  --diagnose S   test the health diagnosis: each fault, one gated stop per seed, and S healthy seconds\n"
-            "  --lasting      test liveness while each fault lasts, with --seeds seeds\n"
-            "  --canary NAME  plant a fault that must be found\n"
-            "  --canaries     name them\n"
-            "  --laws         let the planted fault trip the assertions of the laws\n"
-            "  --verbose      tell what happens\n");
+    fprintf(
+        stderr,
+        "usage: kedge-sim [OPTION...]\n"
+        "  --members N    how many the cluster begins with, 1 to 7 (1)\n"
+        "  --damage       also damage files and disks, which the members must repair\n"
+        "  --recovery     simulate backups and restores over several generations of a cluster\n"
+        "  --matrix       run every cell of the recovery matrix (of 3 members); with --seeds or --for, a sample\n"
+        "  --restores     a sample of the matrix in which a restore or a recovery goes wrong\n"
+        "  --cell NAME    only this cell of the matrix\n"
+        "  --seed N       begin with this seed (1); those from 281474976710656 (2^48) on start with an old cluster\n"
+        "  --seeds N      so many seeds, one after the other (1)\n"
+        "  --crashes N    seed after seed, until there were so many crashes\n"
+        "  --for S        fresh seeds for S seconds\n"
+        "  --length S     simulated seconds of each run with more than one member (20 to 120, by the seed)\n"
+        "  --timing T     of commits and watch progress: shipped or etcd (by the seed; shipped in six of seven)\n"
+        "  --fair         nothing goes wrong: for measuring\n"
+        "  --once         each seed once; otherwise twice, the traces must be the same\n"
+        "  --hunt N       stop at the first seed of N that fails, and say how many it took; fail if none does\n"
+        "  --diagnose S   test the health diagnosis: each fault, one gated stop per seed, and S healthy seconds\n"
+        "  --lasting      test liveness while each fault lasts, with --seeds seeds\n"
+        "  --canary NAME  plant a fault that must be found\n"
+        "  --canaries     name them\n"
+        "  --laws         let the planted fault trip the assertions of the laws\n"
+        "  --verbose      tell what happens\n");
     return 2;
 }
 
 /* Those of the simulator; and, in a build for them, those of the program. */
-static bool read_canary(const char *name, struct sim_config *config)
+static bool read_canary(const char *name, struct options *o)
 {
+    struct sim_config *config = &o->config;
     for (int i = 0; i < SIM_CANARIES; i++) {
         if (strcmp(name, sim_canary_name((enum sim_canary)i)) == 0) {
             config->canary = (enum sim_canary)i;
@@ -73,6 +76,7 @@ static bool read_canary(const char *name, struct sim_config *config)
     for (int i = 1; i < CANARY_COUNT; i++) {
         if (strcmp(name, canary_name((enum canary)i)) == 0) {
             canary_planted = (enum canary)i;
+            config->seed |= i == CANARY_OF_OLD_AGE && !o->has_seed ? SIM_SEED_OLD : 0;
             config->damage |= i >= CANARY_FIRST_OF_DAMAGE && i < CANARY_FIRST_OF_RECOVERY;
             config->recovery |= i >= CANARY_FIRST_OF_RECOVERY && i < CANARY_FIRST_OF_MATRIX;
             config->matrix |= i >= CANARY_FIRST_OF_MATRIX;
@@ -132,6 +136,7 @@ static bool read_option(struct options *o, const char *name, const char *value)
     uint64_t number = strtoull(value, NULL, 10);
     if (strcmp(name, "--seed") == 0) {
         o->config.seed = number;
+        o->has_seed = true;
     } else if (strcmp(name, "--members") == 0) {
         o->config.members = (unsigned)number;
         return number >= 1 && number <= SIM_MEMBERS_MAX;
@@ -153,7 +158,7 @@ static bool read_option(struct options *o, const char *name, const char *value)
     } else if (strcmp(name, "--length") == 0) {
         o->config.seconds = (unsigned)number;
     } else {
-        return strcmp(name, "--canary") == 0 && read_canary(value, &o->config);
+        return strcmp(name, "--canary") == 0 && read_canary(value, o);
     }
     return true;
 }
@@ -192,6 +197,8 @@ static void add(struct totals *t, const struct sim_result *r)
     sum->restores += r->restores;
     sum->indexes += r->indexes;
     sum->indexes_used += r->indexes_used;
+    sum->old += r->old;
+    sum->crossed += r->crossed;
     sum->messages += r->messages;
     sum->turns += r->turns;
     sum->busy_ms += r->busy_ms;
@@ -239,6 +246,8 @@ static void print_cluster_totals(const struct totals *t)
            " entries synced; starts had %" PRIu64 " indexes of earlier lives, of use were %" PRIu64 "\n",
            sum->crashes, sum->power_losses, sum->elections, sum->messages, sum->entries, sum->indexes,
            sum->indexes_used);
+    printf("sim: %" PRIu64 " seeds began old, and %" PRIu64 " took the index, the term and the revision past 2^32\n",
+           sum->old, sum->crossed);
     sim_counters_print("sim", sim_fault_counters, SIM_FAULTS, sum->faults);
     if (heal_percentile(sum, 0.5) > 0) {
         printf("sim: from calm to the next commit: median below %.1f s, 95th percentile below %.1f s, all below %.1f "
@@ -262,6 +271,11 @@ static void print_totals(const struct sim_config *config, const struct totals *t
 /* --- running ------------------------------------------------------------------------------------------------------ */
 
 static char last_words[100];
+
+static uint64_t fresh_seed(void)
+{
+    return random_entropy() % (2 * SIM_SEED_OLD);
+}
 
 /* A check of the product ends the process: it is a fresh seed's only trace. */
 static void aborted(int number)
@@ -371,7 +385,7 @@ static int lasting(const struct options *o)
 static int run_matrix(const struct options *o)
 {
     return matrix_run(&(struct matrix_request){.members = o->config.members,
-                                               .seed = o->seconds > 0 ? random_entropy() >> 16 : o->config.seed,
+                                               .seed = o->seconds > 0 ? fresh_seed() : o->config.seed,
                                                .cell = o->cell,
                                                .seeds = o->seeds == 0 && o->config.mistakes ? 1 : o->seeds,
                                                .mistakes = o->config.mistakes,
@@ -417,7 +431,7 @@ int main(int argc, char **argv)
     bool more = true;
     while (more) {
         if (o.seconds > 0) {
-            o.config.seed = random_entropy() >> 16;
+            o.config.seed = fresh_seed();
         }
         if (run_seed(&o, &total) != 0) {
             return 1;

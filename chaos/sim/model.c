@@ -14,6 +14,11 @@ void model_init(struct model *m)
     *m = (struct model){.auth = {.revision = 1}, .revision = 1, .compacted = -1};
 }
 
+void model_bump(struct model *m, int64_t revision)
+{
+    m->revision = m->compacted = m->bumped = revision;
+}
+
 void model_free(struct model *m)
 {
     free(m->changes);
@@ -330,6 +335,11 @@ uint32_t model_hash_kv(const struct model *m, int64_t compacted, int64_t revisio
     uint32_t hash = crc32c(0, "key", 3);
     size_t kept = 0;
     model_digest_range(m, 0, MODEL_KEYS, revision, &kept);
+    if (m->bumped != 0) { /* its key has no name, so nothing ever deletes it */
+        uint8_t position[ROW_REVISION_MAX];
+        hash = crc32c(hash, position, row_revision_put(position, (struct revision){m->bumped, 0}, false));
+        kept++;
+    }
     for (size_t i = 0; i < m->count && m->changes[i].main <= revision; i++) {
         const struct model_change *c = &m->changes[i];
         bool keep = model_at(m, c->key, kept > 0 ? revision : compacted) == c; /* all is gone: what compaction left */

@@ -46,11 +46,13 @@ struct model {
     uint64_t stored;     /* requests that may grow the store, and were not refused for lack of space */
     struct model_auth auth;
     int64_t revision, compacted;
-    int64_t sub; /* changes of the transaction under way */
+    int64_t bumped; /* the revision of the empty record that a restore has left; 0 = none */
+    int64_t sub;    /* changes of the transaction under way */
 };
 
 void model_init(struct model *m);
 void model_free(struct model *m);
+void model_bump(struct model *m, int64_t revision); /* of an empty model, as a restore does */
 
 /* Keys are "k00" to "k23". */
 void model_key_name(int key, char out[MODEL_KEY_LEN + 1]);

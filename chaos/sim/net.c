@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "chaos/sim/sim_impl.h"
 #include "chaos/sim/snapshot.h"
+#include "core/fence.h"
 #include "raft/message.h"
 #include "raft/peer/identity.h"
 #include <stdlib.h>
@@ -189,6 +190,21 @@ static void check_no_conflict(struct sim *s, const struct sim_member *from, cons
     }
 }
 
+/* A member that has bootstrapped alone lacks the fingerprint of an old cluster's restore, so the transport refuses it. */
+static bool is_fenced(struct sim_member *from, struct sim_member *to)
+{
+    const bool excused = from->damage.excuse == SIM_BOOTSTRAPPED_ALONE || to->damage.excuse == SIM_BOOTSTRAPPED_ALONE;
+    if (!excused || to->sim->result->old == 0 || from->state != SIM_UP ||
+        !peer_identities_conflict(identity_of(from), identity_of(to))) {
+        return false;
+    }
+    struct arena arena = {0};
+    core_history_conflict(to->core, core_history_describe(from->core, &arena), &arena);
+    to->dirty = true;
+    arena_free(&arena);
+    return true;
+}
+
 static void deliver(struct sim *s, struct packet *p)
 {
     struct sim_member *from = sim_member_of(s, p->from), *to = sim_member_of(s, p->to);
@@ -205,6 +221,10 @@ static void deliver(struct sim *s, struct packet *p)
         sim_trace(s, "refusal", from->slot, to->slot);
         core_peer_gone(to->core, from->id);
         to->dirty = true;
+        drop(p);
+        return;
+    }
+    if (is_fenced(from, to)) {
         drop(p);
         return;
     }

@@ -353,6 +353,10 @@ static void set_up(struct sim *s)
         s->watchers[i].due_ms = SIM_NEVER;
         sim_watch_init(&s->watchers[i]);
     }
+    if ((s->config.seed & SIM_SEED_OLD) != 0) {
+        s->result->old = 1;
+        sim_start_old(s);
+    }
 }
 
 static void tear_down(struct sim *s)
@@ -365,6 +369,7 @@ static void tear_down(struct sim *s)
         arena_free(&s->clients[i].arena);
     }
     s->result->revision = (uint64_t)s->check.model.revision;
+    s->result->crossed = sim_crossed_boundary(s);
     s->result->simulated_ms = s->now_ms;
     sim_table_free(&s->born);
     sim_table_free(&s->episodes.forgotten);

@@ -34,6 +34,9 @@
 
 enum { SIM_MEMBERS_MAX = 7 };
 
+/* A seed with this bit starts with an old cluster (chaos/old/old_member.h). It is the highest bit of a fresh seed. */
+#define SIM_SEED_OLD (UINT64_C(1) << 48)
+
 enum sim_canary {
     SIM_CANARY_NONE,
     SIM_CANARY_LYING_SYNC,  /* the disk says synced and isn't */
@@ -163,6 +166,7 @@ struct sim_result {
     uint64_t restores;              /* of an archived log, up to a random revision */
     uint64_t indexes, indexes_used; /* that an earlier life had left at a start */
     uint64_t busy_ms;               /* with clients at work */
+    uint64_t old, crossed;          /* runs that began old; those that took index, term and revision past 2^32 */
     uint64_t faults[SIM_FAULTS];
     uint32_t heals[SIM_HEAL_BUCKETS]; /* how long it took from calm to the first commit; the last one: longer */
 };

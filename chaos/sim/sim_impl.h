@@ -2,6 +2,7 @@
  *
  *   run.c          virtual time: storms, calm, the quiet end
  *   life.c         a member put together from its disk, taken apart by a crash
+ *   old.c          the founders of an old cluster
  *   index_cache.c   the index, from one life to another
  *   member.c       a member's clock, its turn, who is there
  *   jobs.c         the core's world: jobs carried out as the server does it, each late by a random while
@@ -288,6 +289,9 @@ void sim_life_start(struct sim_member *m); /* m->crashed when the disk gave out;
 void sim_life_crash(struct sim_member *m);
 void sim_life_stop(struct sim_member *m); /* an orderly end, after core_stopped */
 void sim_life_end(struct sim_member *m);  /* removed from the cluster: its disk goes too */
+/* old.c */
+void sim_start_old(struct sim *s);              /* before any founder has started */
+bool sim_crossed_boundary(const struct sim *s); /* the applied index, its term and the revision have all passed 2^32 */
 /* index_cache.c */
 int sim_index_keep(struct core_env *env, const struct kv_cache_chunk *chunk); /* core_env.write_index_cache */
 void sim_index_leave(struct sim_member *m);

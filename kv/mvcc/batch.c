@@ -1,5 +1,6 @@
 /* Builds batches of backend changes and tracks them until they are committed. */
 #include "kv/mvcc/batch.h"
+#include "base/canary.h"
 #include "base/check.h"
 #include "base/containers/array.h"
 #include "kv/backend/backend_overlay.h"
@@ -282,7 +283,7 @@ static struct backend_batch for_backend(const struct batch *batch)
     return (struct backend_batch){
         .ops = batch->ops,
         .count = batch->count,
-        .index = batch->index,
+        .index = CANARY(INDEX_OF_32_BITS) ? (uint32_t)batch->index : batch->index,
         .term = batch->term,
         .bytes = batch->bytes,
     };
