@@ -9,7 +9,7 @@ import tempfile
 import time
 import urllib.request
 
-from harness import processes, programs, scope
+from harness import old, processes, programs, scope
 from harness.log import Log
 from harness.ports import free_port
 
@@ -52,10 +52,16 @@ class Member:
 
     def begin(self, client_scheme=None):
         """Starts the process and doesn't wait."""
+        if old.is_on() and self.is_founding():
+            old.make_data_directory(self.data, self.name, self.initial, self.flags)
         client, peer = f"{client_scheme or self.scheme}://{self.endpoint}", self.peer_url
         self.launch(f"--name={self.name}", f"--data-dir={self.data}", f"--listen-client-urls={client}",
                     f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
                     f"--initial-cluster={self.initial}", f"--initial-cluster-state={self.state}", *self.flags)
+
+    def is_founding(self):
+        """True before the first start of a kedge member that would bootstrap."""
+        return self.process is None and self.state == "new" and self.program == programs.KEDGE and not os.path.exists(self.data)
 
     def launch(self, *arguments, **how):
         """Starts the process with only these arguments. how: as Popen's."""
