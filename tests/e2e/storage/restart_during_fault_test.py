@@ -32,6 +32,8 @@ def check_sheds(cluster, member, cause):
     with Stubs(member) as s:
         wait_for("a forwarded write", lambda: s.kv.Put.future(pb.PutRequest(key=b"k"), timeout=5).exception() is None, 30)
         put(other, b"k", b"latest")
+        check_equal("a read", s.kv.Range(pb.RangeRequest(key=b"k"), timeout=20).kvs[0].value, b"latest")
+        # The member that gets the calls has applied the write by now.
         check_equal("a serializable read", s.kv.Range(pb.RangeRequest(key=b"k", serializable=True), timeout=20).kvs[0].value, b"latest")
         watch = s.watch.Watch(iter([pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))]), timeout=60)
         check(next(watch).created, "the watch was not created")
