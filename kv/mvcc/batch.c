@@ -208,6 +208,17 @@ void batch_finished_compact(struct kv *kv, int64_t revision, const struct index_
     index_digest_part(&open_batch(kv)->digest, dropped);
 }
 
+/* A commit frees as many pages as it changes, and free pages count against the quota. So a small quota gets small batches. */
+static size_t most_pages(const struct kv *kv)
+{
+    enum { QUOTA_PARTS = 64, PAGE_BYTES = 4096, FEWEST = BATCH_PAGES / 8 };
+    const int64_t pages = kv->config.quota_bytes / QUOTA_PARTS / PAGE_BYTES;
+    if (kv->config.quota_bytes <= 0 || pages > BATCH_PAGES) {
+        return BATCH_PAGES;
+    }
+    return pages < FEWEST ? FEWEST : (size_t)pages;
+}
+
 void batch_entry_end(struct kv *kv, struct bytes data)
 {
     CHECK(!kv->applying && !kv_write_dirty(kv), "a batch ends in the middle of an entry");
@@ -218,8 +229,8 @@ void batch_entry_end(struct kv *kv, struct bytes data)
     batch->index = kv->applied_index;
     batch->term = kv->applied_term;
     batch->revision = kv->revision;
-    if (batch->bytes >= BATCH_BYTES || batch->count >= BATCH_OPS ||
-        batch->passed >= (size_t)BATCH_PAGES * BATCH_PAGE_ROWS || batch == kv->bulk_delete.batch) {
+    if (batch->bytes >= BATCH_BYTES || batch->count >= BATCH_OPS || batch->passed >= most_pages(kv) * BATCH_PAGE_ROWS ||
+        batch == kv->bulk_delete.batch) {
         batch_new(kv);
     }
 }

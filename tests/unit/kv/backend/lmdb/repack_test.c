@@ -95,17 +95,31 @@ static void expect_records(const struct table *t)
     backend_read_end(read);
 }
 
-static void check_sizes(size_t least, size_t most, size_t one_in, bool evenly, bool backward)
+static struct backend *open_backend(void)
 {
     char path[] = "/tmp/kedge-repack-XXXXXX", lock[sizeof path + 5];
-    struct table t = {.backward = backward};
+    struct backend *backend;
     close(mkstemp(path));
     snprintf(lock, sizeof lock, "%s-lock", path);
     unlink(path);
     assert_int_equal(
-        backend_open_lmdb(&(struct backend_lmdb_config){.path = path, .unsafe_no_sync = true}, &t.backend, NULL), 0);
+        backend_open_lmdb(&(struct backend_lmdb_config){.path = path, .unsafe_no_sync = true}, &backend, NULL), 0);
     unlink(path);
     unlink(lock);
+    return backend;
+}
+
+static void table_free(struct table *t)
+{
+    backend_close(t->backend);
+    free(t->keys);
+    free(t->puts);
+    free(t->deletes);
+}
+
+static void check_sizes(size_t least, size_t most, size_t one_in, bool evenly, bool backward)
+{
+    struct table t = {.backend = open_backend(), .backward = backward};
     random_seed(&t.random, least + most);
     const uint64_t deleting = age(&t, least, most, one_in, evenly), written = deleting + repack(&t);
     const struct backend_stats stats = backend_stats(t.backend);
@@ -123,10 +137,7 @@ static void check_sizes(size_t least, size_t most, size_t one_in, bool evenly, b
         assert_in_range(written, 0, stats.size_in_use_bytes / 10 * 11 + OTHER_TABLES_BYTES);
     }
     expect_records(&t);
-    backend_close(t.backend);
-    free(t.keys);
-    free(t.puts);
-    free(t.deletes);
+    table_free(&t);
 }
 
 static void test_any_sizes_of_values(void **state)
@@ -148,8 +159,31 @@ static void test_any_sizes_of_values(void **state)
     }
 }
 
+static void test_a_record_that_the_same_batch_replaces_keeps_its_new_value(void **state)
+{
+    (void)state;
+    struct table t = {.backend = open_backend()};
+    random_seed(&t.random, 1);
+    age(&t, 1340, 1340, 1, true);
+    for (size_t i = 0; i < t.count; i++) {
+        t.puts[i].value = bytes_of(pattern + 1, 1341);
+        t.deletes[i] = i % 2 == 0 ? t.puts[i] : (struct backend_op){BACKEND_DELETE, BACKEND_KEY, t.puts[i].key, {0}};
+    }
+    assert_int_equal(backend_commit(t.backend, &(struct backend_batch){.ops = t.deletes, .count = t.count}), 0);
+    t.kept = t.count / 2;
+    t.count = 2 * t.kept;
+    for (size_t i = 0; i < t.kept; i++) {
+        t.puts[i] = t.deletes[2 * i];
+        t.deletes[i] = t.deletes[2 * i + 1];
+    }
+    expect_records(&t);
+    table_free(&t);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_any_sizes_of_values)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_any_sizes_of_values),
+        cmocka_unit_test(test_a_record_that_the_same_batch_replaces_keeps_its_new_value)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
