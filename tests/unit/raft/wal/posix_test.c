@@ -333,8 +333,11 @@ static void test_only_small_entries_are_followed_by_zeroes(void **state)
     file->entry_bytes = 100;
     assert_true(write_covers(file, fd, 20000, 100, WAL_FS_WINDOW - 1));
     assert_false(write_covers(file, fd, 20100, 100, WAL_FS_WINDOW - 1));
+    file->entry_bytes = 32 << 10; /* a window is read at its first write, which would keep a byte that is put earlier */
+    assert_false(write_covers(file, fd, WAL_FS_WINDOW, 100, 2 * WAL_FS_WINDOW));
     file->entry_bytes = 5000;
-    assert_int_equal(write_covers(file, fd, WAL_FS_WINDOW, 5000, 2 * WAL_FS_WINDOW - 1), disk_journals_extents(fd));
+    assert_int_equal(write_covers(file, fd, WAL_FS_WINDOW + 100, 5000, 2 * WAL_FS_WINDOW - 1),
+                     disk_journals_extents(fd));
     close(fd);
     file->fs->close(file);
 }
