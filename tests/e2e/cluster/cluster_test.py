@@ -39,12 +39,13 @@ def start_writer(cluster, name):
 
 
 class Watcher(threading.Thread):
-    """Watches everything from revision 2 on, through any member, and goes on where it was."""
+    """Watches everything from the next revision on, through any member, and goes on where it was."""
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
         self.cluster, self.events, self.stopped, self.failure = cluster, [], threading.Event(), None
         self.call, self.chance = None, random.Random(1)
+        self.first = revision_of(cluster) + 1
 
     def run(self):
         while not self.stopped.is_set() and self.failure is None:
@@ -58,7 +59,7 @@ class Watcher(threading.Thread):
         over = threading.Event()
 
         def requests():
-            start = self.events[-1][1] + 1 if self.events else 2
+            start = self.events[-1][1] + 1 if self.events else self.first
             yield pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"\0", range_end=b"\0", start_revision=start))
             over.wait()
 
@@ -68,7 +69,7 @@ class Watcher(threading.Thread):
                 if response.canceled:
                     return
                 for event in response.events:
-                    expected = self.events[-1][1] + 1 if self.events else 2
+                    expected = self.events[-1][1] + 1 if self.events else self.first
                     if event.kv.mod_revision != expected:
                         self.failure = f"an event of revision {event.kv.mod_revision}, expected {expected}"
                         return

@@ -34,7 +34,7 @@ def plant(member):
 def corrupt(path):
     def find():
         with open(path, "rb") as file:
-            return file.read(1 << 20).find(MARKER)
+            return file.read(8 << 20).find(MARKER)
 
     wait_for(f"the marker in {path}", lambda: find() >= 0)
     with open(path, "r+b") as file:
