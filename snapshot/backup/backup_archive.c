@@ -148,14 +148,16 @@ static int put(struct backup_archive *a, uint32_t proof_before, const struct bac
     while (count > 0 && moments[count - 1].index > x->last.index) {
         count--;
     }
+    /* After a clock has stepped back, the timeline can return a moment that was archived long ago. */
+    const bool advances = count > 0 && moments[count - 1].index >= x->before.index;
     struct backup_segment segment = {.cluster_id = a->cluster_id,
                                      .lineage = a->lineage,
                                      .proof_before = proof_before,
                                      .proof_after = backup_proof_at(a->wal, x->last.index),
                                      .first = x->before.index + 1,
                                      .last = x->last,
-                                     .revision = count > 0 ? moments[count - 1].revision : a->revision,
-                                     .time_s = count > 0 ? moments[count - 1].time_s : a->time_s};
+                                     .revision = advances ? moments[count - 1].revision : a->revision,
+                                     .time_s = advances ? moments[count - 1].time_s : a->time_s};
     struct backup_moment *all = with_start(a, moments, &count);
     struct backup_content content = {.segment = {.data = (uint8_t *)(uintptr_t)x->segment.data,
                                                  .len = x->segment.len,
