@@ -81,7 +81,7 @@ FUZZ_C   := $(call files,tests/fuzz,*_fuzz.c)
 BENCH_C  := $(filter-out $(if $(RELEASE),%/unnoted.c),$(sort $(wildcard tests/bench/*.c)))
 SUPPORT_C := $(call files,tests/support,*.c)
 
-PLANTED_C := $(if $(CANARIES),$(shell grep -lE 'base/(canary|law).h' $(LIB_C)) $(call files,chaos/sim,*.c))
+PLANTED_C := $(if $(CANARIES),$(shell grep -lE 'base/(canary|law|rings).h' $(LIB_C)) $(call files,chaos/sim,*.c))
 obj = $(patsubst %.c,$(B)/%.o,$(filter $(PLANTED_C),$(1))) $(patsubst %.c,$(SOUND)/%.o,$(filter-out $(PLANTED_C),$(1)))
 LIB_O := $(call obj,$(LIB_C)) $(GEN_C:$(GEN)/%.c=$(SOUND)/gen/%.o)
 LIBKEDGE := $(B)/libkedge.a

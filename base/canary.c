@@ -1,5 +1,6 @@
 /* Selects the active planted bug. Empty except in a canary build. */
 #include "base/canary.h"
+#include "base/rings.h"
 
 #ifdef KEDGE_CANARIES
 #include <ctype.h>
@@ -7,6 +8,7 @@
 
 enum canary canary_planted;
 bool canary_trips_laws;
+bool rings_are_small;
 
 const char *canary_name(enum canary canary)
 {

@@ -2,7 +2,9 @@
  * import, raises only one period over its predecessor, so it is no trend. */
 #include "core/health/growth.h"
 
-#define HOUR_S 3600
+#include "base/rings.h"
+
+#define HOUR_S RING_SIZE(3600U, 1U)
 #define PERIODS 3
 #define PERIOD_MIN_HOURS 2
 
@@ -24,6 +26,7 @@ static struct growth_range join(struct growth_range a, struct growth_range b)
 void growth_sample(struct growth *growth, uint64_t bytes)
 {
     struct growth_range *hour = &growth->hours[growth->seconds / HOUR_S % (GROWTH_HOURS + 1)];
+    RING_WRAPS_IF("database sizes", growth->seconds / HOUR_S > GROWTH_HOURS);
     const struct growth_range sample = {bytes, bytes};
     *hour = growth->seconds++ % HOUR_S == 0 ? sample : join(*hour, sample);
 }

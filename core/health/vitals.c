@@ -1,6 +1,7 @@
 /* Samples this member's health stats once per second, records events, and reports both. */
 #include "core/health/vitals.h"
 
+#include "base/rings.h"
 #include "base/version.h"
 #include "core/cluster_version.h"
 #include "core/fence.h"
@@ -44,16 +45,18 @@ static struct vitals_second take_sample(const struct vitals *v)
     };
 }
 
+#define SAMPLES RING_SIZE(VITALS_SECONDS, 70)
+
 static uint64_t sample_count(const struct vitals *v)
 {
-    return v->count < VITALS_SECONDS ? v->count : VITALS_SECONDS;
+    return v->count < SAMPLES ? v->count : SAMPLES;
 }
 
 /* The sample from `seconds` before the newest one, or else the oldest sample. NULL if there is none. */
 static const struct vitals_second *sample_before(const struct vitals *v, uint64_t seconds)
 {
     uint64_t back = seconds < sample_count(v) ? seconds : sample_count(v) - 1;
-    return v->count == 0 ? NULL : &v->seconds[(v->count - 1 - back) % VITALS_SECONDS];
+    return v->count == 0 ? NULL : &v->seconds[(v->count - 1 - back) % SAMPLES];
 }
 
 /* Like sample_before, but never from before the member caught up, because the data that it gained then was not new. */
@@ -80,6 +83,7 @@ static double mean(const struct core_pace *from, const struct core_pace *to)
 
 void vitals_add_event(struct vitals *v, const char *format, ...)
 {
+    RING_WRAPS_IF("health events", v->event_count >= VITALS_EVENTS);
     struct vitals_event *event = &v->events[v->event_count++ % VITALS_EVENTS];
     va_list args;
     va_start(args, format);
@@ -277,7 +281,8 @@ void vitals_second(struct vitals *v)
     notice_members(v);
     notice_alarms(v, &stats);
     notice_work(v, &stats);
-    v->seconds[v->count++ % VITALS_SECONDS] = take_sample(v);
+    RING_WRAPS_IF("health stats", v->count >= SAMPLES);
+    v->seconds[v->count++ % SAMPLES] = take_sample(v);
     notice_disk(v, &raft);
     forget_finished_restarts(v);
     forget_holders(v);

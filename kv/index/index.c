@@ -3,6 +3,7 @@
  * history is never copied as a whole. */
 #include "kv/index/index.h"
 #include "base/check.h"
+#include "base/rings.h"
 #include "kv/index/index_impl.h"
 
 #include <stdlib.h>
@@ -172,6 +173,7 @@ static void ring_add(struct index *index, int64_t main, const struct index_key *
         return; /* the ring only holds revisions above ring_floor */
     }
     struct transition *slot = &index->ring[index->transitions % INDEX_RING];
+    RING_WRAPS_IF("creations and deletions", index->transitions >= INDEX_RING);
     if (index->transitions >= INDEX_RING) {
         index->ring_floor = slot->main > index->ring_floor ? slot->main : index->ring_floor;
     }

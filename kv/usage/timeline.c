@@ -3,6 +3,7 @@
 #include "kv/usage/timeline.h"
 
 #include "base/error.h"
+#include "base/rings.h"
 #include <stdlib.h>
 
 #define PREFIX "time"
@@ -112,13 +113,14 @@ bool timeline_note(struct timeline *t, struct moment moment, int64_t now_s, uint
         return false;
     }
     *out = (struct timeline_change){0};
-    if (t->last_count == 0 || t->last_count == TIMELINE_ROW || back) { /* times must ascend within a record */
+    if (t->last_count == 0 || t->last_count == RING_SIZE(TIMELINE_ROW, 8) || back) { /* a record's times ascend */
         t->last_count = 0;
         t->last = (struct moment){0};
         add_row(t, moment);
         forget_stored(t, stored_index);
     }
-    if (t->count > TIMELINE_ROWS) {
+    if (t->count > RING_SIZE(TIMELINE_ROWS, 16)) {
+        RING_WRAPS_IF("the timeline", true);
         struct bytes oldest = row_key(out->keys[1], t->rows[0].first.index);
         out->gone = (struct backend_op){BACKEND_DELETE, BACKEND_KEDGE, oldest, {0}};
         buffer_free(&t->rows[0].unstored);

@@ -3,6 +3,7 @@
 
 #include "base/containers/keymap.h"
 #include "base/containers/list.h"
+#include "base/rings.h"
 #include <stdlib.h>
 
 /* More than a Kubernetes cluster has resource types. Beyond this, a new group replaces the least active one. */
@@ -102,7 +103,8 @@ static struct group *add(struct traffic *traffic, struct bytes name, bool direct
 {
     struct group *group = mem_zalloc(sizeof *group + name.len);
     size_t place = traffic->count;
-    if (place == GROUPS) {
+    if (place == RING_SIZE(GROUPS, 64)) {
+        RING_WRAPS_IF("key groups", true);
         struct group *gone = least(traffic);
         place = gone->place;
         group->inherited = rank(gone);

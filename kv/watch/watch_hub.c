@@ -1,5 +1,6 @@
 /* The hub: publishing, the fan-out of published batches in slices, and the order in which waiting work is done. */
 #include "base/check.h"
+#include "base/rings.h"
 #include "kv/watch/watch_impl.h"
 #include <stdlib.h>
 
@@ -17,7 +18,7 @@ struct watch_hub *watch_hub_new(const struct watch_config *config, uint64_t now_
     h->config.max_request_bytes = or_default(config->max_request_bytes, MIB * 3 / 2);
     h->config.max_response_bytes = or_default(config->max_response_bytes, INT32_MAX);
     h->config.progress_interval_ms = or_default(config->progress_interval_ms, 600000);
-    h->config.ring_bytes = or_default(config->ring_bytes, 8 * MIB);
+    h->config.ring_bytes = or_default(config->ring_bytes, RING_SIZE(8 * MIB, MIB / 16));
     h->config.stream_credit_bytes = or_default(config->stream_credit_bytes, MIB);
     h->config.held_bytes = or_default(config->held_bytes, 64 * MIB);
     h->now_ms = now_ms;
@@ -137,6 +138,7 @@ void watch_publish_delete(struct watch_hub *h, struct bytes key, struct bytes pr
 static void trim_ring(struct watch_hub *h)
 {
     while (h->ring.bytes > h->config.ring_bytes && h->ring.first <= h->fanned) {
+        RING_WRAPS_IF("watch events", true);
         watch_ring_drop(&h->ring);
     }
 }

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/os/deferred_unlink.h"
+#include "base/rings.h"
 #include "base/text/yaml.h"
 #include <dirent.h>
 #include <errno.h>
@@ -64,7 +65,7 @@ const char *log_rotation_parse(struct arena *arena, const char *json, struct log
     for (size_t i = 0; error == NULL && i < file.root->count; i++) {
         error = take(arena, out, file.root->items[i].key, file.root->items[i].value);
     }
-    out->max_bytes = (out->max_bytes == 0 ? 100 : out->max_bytes) * MIB;
+    out->max_bytes = (out->max_bytes == 0 ? 100 : out->max_bytes) * RING_SIZE(MIB, MIB / 64);
     return error;
 }
 

@@ -118,6 +118,8 @@ if wants versitygw; then
 fi
 if wants soak; then
 	build soak ./soak
+	cc -shared -fPIC -O2 -Wall -o "$bin/.probe.$$" ../harness/preload/soak_probe.c
+	mv "$bin/.probe.$$" "$bin/soak-probe.so"
 fi
 if wants workloads; then
 	build workloads ./workloads

@@ -1,6 +1,7 @@
 /* Remembers clients' certificates, and decides which are overdue for renewal. */
 #include "base/net/tls/tls_callers.h"
 
+#include "base/rings.h"
 #include <string.h>
 
 #define HOUR_S INT64_C(3600)
@@ -155,7 +156,11 @@ static struct tls_caller *slot_for(struct tls_callers *callers, const struct tls
     if (hosts >= HOSTS_PER_CERTIFICATE) {
         return oldest_host;
     }
-    return callers->count < TLS_CALLERS ? &callers->items[callers->count++] : least_needed(callers, caller->seen_s);
+    if (callers->count < RING_SIZE(TLS_CALLERS, 4)) {
+        return &callers->items[callers->count++];
+    }
+    RING_WRAPS_IF("client certificates", true);
+    return least_needed(callers, caller->seen_s);
 }
 
 void tls_callers_remember(struct tls_callers *callers, const struct tls_caller *caller)

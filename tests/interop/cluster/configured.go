@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 )
 
 // Configured returns a cluster without members, for a caller that writes their
@@ -28,6 +29,8 @@ func (c *Cluster) Leave(n *Node) {
 // Identity holds the certificates of a cluster's clients. As with kube-apiserver,
 // new files take effect only with a restart.
 type Identity struct {
+	Now func() time.Time // if set, the time at which the servers' certificates must be valid
+
 	mu          sync.Mutex
 	certificate tls.Certificate
 	roots       *x509.CertPool
@@ -56,15 +59,18 @@ func (i *Identity) Restart(directory string) error {
 	return nil
 }
 
-// config verifies the server itself, because Go's own check cannot change its CAs.
-func (i *Identity) config() *tls.Config {
+// Config verifies the server itself, because Go's own check cannot change its CAs.
+func (i *Identity) Config() *tls.Config {
 	return &tls.Config{
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			i.mu.Lock()
-			roots := i.roots
+			options := x509.VerifyOptions{Roots: i.roots}
 			i.mu.Unlock()
-			_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots})
+			if i.Now != nil {
+				options.CurrentTime = i.Now()
+			}
+			_, err := state.PeerCertificates[0].Verify(options)
 			return err
 		},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {

@@ -91,7 +91,7 @@ func (c *Cluster) url(address string) string {
 // clientTLS is a client's configuration, or nil if the cluster does not use TLS.
 func (c *Cluster) clientTLS() *tls.Config {
 	if c.identity != nil {
-		return c.identity.config()
+		return c.identity.Config()
 	}
 	if c.certificate == nil {
 		return nil

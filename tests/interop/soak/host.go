@@ -21,6 +21,8 @@ type host struct {
 	*cluster.Node
 	site  *site
 	syncs *cluster.Syncs
+	heap  *heap
+	log   logReader
 
 	mu        sync.Mutex
 	enabled   bool
@@ -34,10 +36,16 @@ func (s *site) newHost() (*host, error) {
 		return nil, err
 	}
 	h := &host{Node: n, site: s}
-	h.use(filepath.Join(s.bin, "kedge"))
-	n.Launcher, n.Config = cluster.NewLauncher(), h.file("etc/kedge.yaml")
-	if h.syncs, err = n.Launcher.InterceptSyncs(); err != nil {
+	h.log = logReader{path: n.Log(), messages: map[string]int{}}
+	if h.heap, err = newHeap(filepath.Join(s.scratch, "heap-"+n.Name)); err != nil {
 		return nil, err
+	}
+	h.use(s.server)
+	n.Launcher, n.Config = cluster.NewLauncher(), h.file("etc/kedge.yaml")
+	if s.years == 0 { // only faults need it, and it slows every sync
+		if h.syncs, err = n.Launcher.InterceptSyncs(); err != nil {
+			return nil, err
+		}
 	}
 	s.cleanups = append(s.cleanups, func() { h.disable(h.TearDown); h.Unmount() })
 	go func() {
@@ -59,7 +67,11 @@ func (h *host) address() string { return strings.TrimSuffix(h.Client, ":2379") }
 func (h *host) use(program string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.Program = "env KEDGE_TEST_WAL_SEGMENT_BYTES=4MiB " + strings.Join(bucketCredentials, " ") + " " + program
+	own := []string{"KEDGE_TEST_WAL_SEGMENT_BYTES=4MiB"}
+	if h.site.years > 0 {
+		own = []string{"KEDGE_TEST_WAL_SEGMENT_BYTES=128KiB", "SMALL_RINGS=1", "CANARY=" + h.site.canary}
+	}
+	h.Program = strings.Join(slices.Concat([]string{"env", "SOAK_HEAP=" + h.heap.path}, own, h.site.environment(), []string{program}), " ")
 }
 
 // install copies files over those of the host one by one, as tar does. Names select some of them.
@@ -80,7 +92,7 @@ func (h *host) install(source string, bootstrap bool, names ...string) error {
 			return err
 		}
 		_ = os.Remove(target) // a new host has none
-		return os.WriteFile(target, []byte(strings.ReplaceAll(string(text), `"/HOME`, `"`+h.file(""))), 0o600)
+		return os.WriteFile(target, []byte(strings.ReplaceAll(string(text), "/HOME/", h.file("")+"/")), 0o600)
 	})
 }
 

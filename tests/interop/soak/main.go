@@ -4,9 +4,11 @@
 //
 //	soak -seed 1 -duration 1h -old build/released/d7636ac4/kedge
 //	soak -rounds restore+full-disk,crash+partition
+//	soak -years 10 -server build/obj-canaries/bin/kedge
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -27,7 +29,8 @@ type options struct {
 	seed                           uint64
 	duration                       time.Duration
 	rounds                         string
-	nodes                          int
+	nodes, years                   int
+	server, probe, canary          string
 	bin, old, apiserver, versitygw string
 	results, scratch               string
 	disk, isolated                 bool
@@ -41,10 +44,14 @@ func parse() (*options, error) {
 	flag.IntVar(&o.nodes, "nodes", 40, "number of nodes in the Kubernetes load")
 	flag.BoolVar(&o.disk, "disk", false, "keep the data on ext4, in images on the disk that holds -results, instead of on tmpfs")
 	flag.StringVar(&o.bin, "bin", "build", "directory with kedge, kedgectl and kedgeutl")
+	flag.IntVar(&o.years, "years", 0, "let this many years pass, instead of running rounds; -server must be from tests/interop/canaries/build")
+	flag.StringVar(&o.canary, "canary", "none", "with -years, the bug to plant, such as backup-leaks")
+	flag.StringVar(&o.server, "server", "", "the kedge to run (default: the one in -bin)")
+	flag.StringVar(&o.probe, "probe", "build/interop/bin/soak-probe.so", "the library that moves the clocks and measures the heap")
 	flag.StringVar(&o.old, "old", "", "an older kedge to start on; the first round then upgrades it")
 	flag.StringVar(&o.apiserver, "apiserver", "kube-apiserver", "the kube-apiserver program")
 	flag.StringVar(&o.versitygw, "versitygw", "build/interop/bin/versitygw", "the S3 server")
-	flag.StringVar(&o.results, "results", "build/soak", "directory for the logs; a run replaces its subdirectory seed-SEED")
+	flag.StringVar(&o.results, "results", "build/soak", "directory for the logs; a run replaces its subdirectory seed-SEED or aged-canary-CANARY")
 	flag.StringVar(&o.scratch, "folder", "", "internal: directory for the bucket and temporary files")
 	flag.BoolVar(&o.isolated, "isolated", false, "internal: the process is already in its own namespaces")
 	flag.Parse()
@@ -52,11 +59,14 @@ func parse() (*options, error) {
 		return nil, fmt.Errorf("unexpected argument %s", flag.Arg(0))
 	}
 	var err error
-	if o.apiserver, err = exec.LookPath(o.apiserver); err != nil {
-		return nil, err
+	o.server = cmp.Or(o.server, filepath.Join(o.bin, "kedge"))
+	if o.years > 0 {
+		o.results = filepath.Join(o.results, "aged-canary-"+o.canary)
+	} else {
+		o.results = filepath.Join(o.results, fmt.Sprint("seed-", o.seed))
+		o.apiserver, err = exec.LookPath(o.apiserver)
 	}
-	o.results = filepath.Join(o.results, fmt.Sprint("seed-", o.seed))
-	for _, path := range []*string{&o.bin, &o.old, &o.apiserver, &o.versitygw, &o.results} {
+	for _, path := range []*string{&o.bin, &o.server, &o.probe, &o.old, &o.apiserver, &o.versitygw, &o.results} {
 		if *path != "" && err == nil {
 			*path, err = filepath.Abs(*path)
 		}
@@ -98,18 +108,27 @@ func run(ctx context.Context, o *options) (err error) {
 	if err := s.setUp(); err != nil {
 		return err
 	}
-	s.started = time.Now()
-	for r := plan.next(0); r != nil && err == nil; r = plan.next(time.Since(s.started)) {
-		if err = s.play(r); err != nil {
-			err = fmt.Errorf("%s: %w", r, err)
-		}
-	}
-	if err == nil {
-		err = s.finish()
+	if o.years > 0 {
+		err = s.age()
+	} else {
+		err = s.playAll(plan)
 	}
 	if err != nil {
 		s.keepEvidence()
 	}
 	s.counts.print()
 	return errors.Join(err, s.failures.all())
+}
+
+func (s *site) playAll(plan *schedule) error {
+	if err := s.startFirstClients(); err != nil {
+		return err
+	}
+	s.started = time.Now()
+	for r := plan.next(0); r != nil; r = plan.next(time.Since(s.started)) {
+		if err := s.play(r); err != nil {
+			return fmt.Errorf("%s: %w", r, err)
+		}
+	}
+	return s.finish()
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 )
@@ -29,7 +28,7 @@ func (s *site) upgrade(r *round) error {
 		}
 		r.blame(h, stopped)
 		h.stop()
-		h.use(filepath.Join(s.bin, "kedge"))
+		h.use(s.server)
 		h.start()
 		if _, err := s.insist("kedgectl", "status", "--wait"); err != nil {
 			return err

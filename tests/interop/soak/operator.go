@@ -16,6 +16,11 @@ import (
 // patience is how long an operator repeats a command. It outlasts every fault.
 const patience = 4 * time.Minute
 
+// environment is what the members and the tools share.
+func (s *site) environment() []string {
+	return append([]string{"LD_PRELOAD=" + s.probe, "SOAK_CLOCK=" + s.clock.path}, bucketCredentials...)
+}
+
 // command returns a tool as the operator runs it: next to prod, with the current members and certificates.
 func (s *site) command(ctx context.Context, tool string, arguments ...string) *exec.Cmd {
 	var endpoints []string
@@ -25,7 +30,7 @@ func (s *site) command(ctx context.Context, tool string, arguments ...string) *e
 	client, _ := os.Readlink(s.path("client")) // there is none before kedgeutl init
 	command := exec.CommandContext(ctx, filepath.Join(s.bin, tool), arguments...)
 	command.Dir = s.results
-	command.Env = append([]string{"TMPDIR=" + s.scratch}, bucketCredentials...)
+	command.Env = append([]string{"TMPDIR=" + s.scratch}, s.environment()...)
 	if tool == "kedgectl" {
 		command.Env = append(command.Env, "ETCDCTL_ENDPOINTS="+strings.Join(endpoints, ","), "ETCDCTL_CACERT="+client+"/ca.crt",
 			"ETCDCTL_CERT="+client+"/client.crt", "ETCDCTL_KEY="+client+"/client.key")

@@ -145,10 +145,12 @@ func (s *site) play(r *round) error {
 			return err
 		}
 	}
+	oldest := s.members()[:1]
+	beginSample(oldest)
 	s.sleep(calmTime)
 	s.holder.check()
 	revision, err := s.verify()
-	return errors.Join(err, s.checkDistance(), s.limitHistory(), s.takeSample(revision))
+	return errors.Join(err, s.checkDistance(), s.limitHistory(), s.takeSample(oldest, revision))
 }
 
 func (s *site) suffer(r *round, f *fault, random *rand.Rand, delay, length time.Duration) error {

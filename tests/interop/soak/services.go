@@ -54,6 +54,9 @@ func (s *site) startBucket() error {
 	return s.bucket.start()
 }
 
+// objects is the directory without the S3 server's own files.
+func (b *bucket) objects() string { return filepath.Join(b.directory, "backups/prod") }
+
 func (b *bucket) url() string { return "s3://backups/prod?endpoint=http://" + b.address }
 
 func (b *bucket) start() (err error) {

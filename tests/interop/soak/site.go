@@ -28,6 +28,7 @@ type site struct {
 	identity cluster.Identity
 	launcher *cluster.Launcher // for the processes that are not members
 	bucket   *bucket
+	clock    *clock
 	clients  *clients
 	holder   *holder
 	round    atomic.Pointer[round]
@@ -72,18 +73,21 @@ func (s *site) sleep(d time.Duration) bool {
 	return s.ctx.Err() == nil
 }
 
-// settings turn on what kedgeutl init leaves off. Everything periodic runs far more often than by default.
+// settings turn on what kedgeutl init leaves off.
 const settings = `
   audit-log: /HOME/audit.log
+  enable-distributed-tracing: true
+  distributed-tracing-address: %q
+  distributed-tracing-sampling-rate: 10000`
+
+// roundSettings make everything periodic run far more often than by default.
+const roundSettings = `
   audit-log-max: 8MiB
   backup-schedule: 2m
   backup-log: 5s
   backup-keep: last=3
   scrub-interval: 3m
   snapshot-count: 2000
-  enable-distributed-tracing: true
-  distributed-tracing-address: %q
-  distributed-tracing-sampling-rate: 10000
 `
 
 // setUp follows docs/guides/production.md, and then enables authentication.
@@ -91,6 +95,10 @@ func (s *site) setUp() (err error) {
 	if err := errors.Join(os.RemoveAll(s.results), os.MkdirAll(s.results, 0o700)); err != nil {
 		return err
 	}
+	if s.clock, err = newClock(filepath.Join(s.scratch, "clock")); err != nil {
+		return err
+	}
+	s.identity.Now = s.clock.now
 	if s.network, err = cluster.NewNetwork(); err != nil {
 		return err
 	}
@@ -139,10 +147,7 @@ func (s *site) setUp() (err error) {
 			return err
 		}
 	}
-	if err := s.noteLineage(); err != nil {
-		return err
-	}
-	return s.startFirstClients()
+	return s.noteLineage()
 }
 
 // configure adds the settings to cluster.yaml, which ends with those of kedgeutl init.
@@ -152,7 +157,11 @@ func (s *site) configure(collector string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(file, fmt.Appendf(text, settings, collector), 0o600); err != nil {
+	periodic := roundSettings
+	if s.years > 0 {
+		periodic = agingSettings
+	}
+	if err := os.WriteFile(file, fmt.Appendf(text, settings+periodic, collector), 0o600); err != nil {
 		return err
 	}
 	_, err = s.utl("init", "prod", "--update")

@@ -129,7 +129,7 @@ func (s *site) finish() error {
 	s.clients.stopWatches()
 	s.clients.check(revision)
 	return errors.Join(s.until("a restore of the last write", time.Minute, func() error { return s.compareBackup(revision) }),
-		s.checkLineages(), s.checkAuditLogs(), s.checkResources())
+		s.checkLineages(), s.checkAuditLogs(), s.checkRounds())
 }
 
 // checkLineages expects no lineage that the operator has not started. One would make a restore ambiguous.
