@@ -34,7 +34,8 @@ var resources = []resource{
 	{"file descriptors", median, (*host).descriptors, tolerance{0, 6}, tolerance{0.25, 10}},
 	{"files", median, (*host).files, tolerance{0, 3}, tolerance{0.25, 10}},
 	{"data directory, MB", peak, (*host).diskUse, tolerance{0.1, 1}, tolerance{0.25, 10}},
-	{"metric rows", median, (*host).metricRows, tolerance{0, 3}, tolerance{0.25, 10}},
+	// Some series appear with their first event, such as 20 rows for a gRPC method. A row a month on each member would be 120.
+	{"metric rows", median, (*host).metricRows, tolerance{0, 100}, tolerance{0.25, 10}},
 	{"log lines", median, (*host).logLines, tolerance{0.25, 5}, tolerance{0.25, 20}},
 }
 
