@@ -149,6 +149,10 @@ bool defragment_holds(const struct core *core)
 
 void defragment_patience(struct core *core)
 {
+    /* A disk that refuses the compaction's deletes has no space for a copy either. */
+    if (core->space.disk_full && !core->defragment.out && !kv_compact_stored(core->kv)) {
+        finish_requests(core, ERR_DISK_FULL);
+    }
     if (!list_empty(&core->defragment.waiting) && !kv_compact_stored(core->kv) &&
         core->now_ms < core->defragment.asked_ms + DELETES_MS) {
         core->defragment.at_ms = core->now_ms + PATIENCE_MS;
