@@ -218,6 +218,14 @@ static bool reads_are_right_or_refused(struct backend *b)
     return refused || error != 0;
 }
 
+/* The whole check meets a wrong key of a branch page in the leaf before it. The check of the branches names the page itself. */
+static bool blames_branch_key(const char *first, const char *then, size_t page)
+{
+    const char *offset = strstr(then, "offset ");
+    return strstr(first, "key is out of order") != NULL && strstr(then, "key is out of order") != NULL &&
+           offset != NULL && strtoull(offset + strlen("offset "), NULL, 10) / 4096 == page;
+}
+
 /* One bit anywhere, or a head of a page, or a page in another one's place. What the whole check finds, and nothing else,
  * is found in the end, with the same words. */
 static void test_damage_is_met_by_who_reads_it_or_found_behind(void **state)
@@ -256,7 +264,7 @@ static void test_damage_is_met_by_who_reads_it_or_found_behind(void **state)
             backend_close(b);
         }
         assert_int_equal(error, whole);
-        assert_true(error == 0 || strcmp(first, then) == 0);
+        assert_true(error == 0 || strcmp(first, then) == 0 || blames_branch_key(first, then, page));
         free(first);
         free(then);
     }
