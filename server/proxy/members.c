@@ -1,6 +1,6 @@
 /* Keeps the gRPC proxy's endpoints in sync with the cluster's member list. */
 #include "server/proxy/members.h"
-#include "base/log.h"
+#include "base/log_limit.h"
 #include "base/pb/pb.h"
 #include "kv/rpc.pb-c.h"
 
@@ -67,7 +67,7 @@ static void on_end(struct client_call *call, enum grpc_code code, const char *te
 {
     struct members *members = client_call_state(call);
     if (code != GRPC_OK) {
-        log_warn("failed to get the cluster's member list", log_str("error", text));
+        log_limited(LOG_WARN, 0, "failed to get the cluster's member list", log_str("error", text));
     }
     loop_timer_set(members->loop, &members->timer, loop_now_ms(members->loop) + members->interval_ms);
 }

@@ -1,6 +1,6 @@
 /* Registers the gRPC proxy under --resolver-prefix and handles MemberList requests. */
 #include "server/proxy/registry.h"
-#include "base/log.h"
+#include "base/log_limit.h"
 #include "base/pb/pb.h"
 #include "base/text/gojson.h"
 #include "grpc/gateway/json.h"
@@ -68,7 +68,7 @@ static void on_end(struct client_call *call, enum grpc_code code, const char *te
     struct registry *registry = client_call_state(call);
     enum step step = (enum step)registry->step;
     if (code != GRPC_OK) {
-        log_warn("failed to create a session", log_str("error", text));
+        log_limited(LOG_WARN, 0, "failed to create a session", log_str("error", text));
         next_step(registry, step == KEEP ? KEEP : GRANT, AGAIN_MS);
     } else if (step == KEEP && !registry->taken) {
         log_warn("session expired; possible network partition or server restart");
