@@ -2,11 +2,13 @@
 #include "grpc/service/observe/write_attribution.h"
 
 #include "base/containers/keymap.h"
+#include "base/rings.h"
 #include "base/text/escape.h"
 #include <stdlib.h>
 
-#define REVISIONS ((size_t)1 << 18)
+#define REVISIONS RING_SIZE((size_t)1 << 18, 256)
 #define AUTHORS 4096
+#define USED_AUTHORS RING_SIZE(AUTHORS, 8)
 #define KEY_BYTES 2048 /* far more than is shown of a client */
 #define DOUBTS 65536
 #define CLUSTER UINT32_MAX /* the number of AUTHOR_CLUSTER */
@@ -84,9 +86,10 @@ static void add(struct write_attribution *a, struct note note)
         return;
     }
     if (a->capacity == 0 || (a->count == a->capacity && a->capacity < REVISIONS)) {
-        a->capacity = a->capacity == 0 ? 1024 : a->capacity * 2;
+        a->capacity = a->capacity == 0 ? RING_SIZE(1024, 256) : a->capacity * 2;
         a->notes = mem_realloc(a->notes, a->capacity * sizeof *a->notes);
     }
+    RING_WRAPS_IF("the authors of revisions", a->count >= REVISIONS);
     a->notes[a->count++ % a->capacity] = note;
 }
 
@@ -118,8 +121,9 @@ static size_t keep(struct buffer *texts, struct bytes text)
 
 static struct known *learn(struct write_attribution *a, const struct call *call)
 {
-    struct known **slot = &a->known[a->numbers % AUTHORS];
+    struct known **slot = &a->known[a->numbers % USED_AUTHORS];
     if (*slot != NULL) {
+        RING_WRAPS_IF("clients", true);
         keymap_remove(&a->by_key, &(*slot)->by_key);
         memset(a->recent, 0, sizeof a->recent);
         free(*slot);
@@ -161,7 +165,7 @@ static const struct author *author_by_number(const struct write_attribution *a, 
     if (number == CLUSTER) {
         return &AUTHOR_CLUSTER;
     }
-    const struct known *known = a->known[number % AUTHORS];
+    const struct known *known = a->known[number % USED_AUTHORS];
     return known == NULL || known->number != number ? NULL : &known->author;
 }
 

@@ -27,7 +27,7 @@ const agingSettings = `
 
 // rings are the names in RING_WRAPS_IF (base/rings.h).
 var rings = []string{"the timeline", "watch events", "creations and deletions", "health stats", "health events", "database sizes",
-	"client certificates", "key groups"}
+	"client certificates", "key groups", "the authors of revisions", "clients"}
 
 // shortestDay is for the rings that count real seconds.
 const shortestDay = 1200 * time.Millisecond
@@ -90,11 +90,18 @@ func (s *site) passDay(day time.Time, h *host, work func(context.Context, *host,
 	if err := work(ctx, h, "/"+day.Format(time.DateOnly)+"/"); err != nil {
 		return err
 	}
-	for s.logged("took a backup") == backups || time.Since(began) < shortestDay {
+	for s.logged("took a backup") == backups {
 		if s.sleep(100 * time.Millisecond); ctx.Err() != nil {
 			return errors.New("no member takes the scheduled backup")
 		}
 	}
+	// More backups lift a small leak above the buffers that grow once, by up to 40 KB each.
+	for range 2 {
+		if _, err := s.ctl("backup", "now"); err != nil {
+			return err
+		}
+	}
+	s.sleep(shortestDay - time.Since(began))
 	return nil
 }
 

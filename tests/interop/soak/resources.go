@@ -28,7 +28,7 @@ type resource struct {
 }
 
 var resources = []resource{
-	{"heap, KB", median, func(h *host) (float64, error) { return h.kilobytes(h.heap.own) }, tolerance{0, 125}, tolerance{0.25, 5000}},
+	{"heap, KB", median, func(h *host) (float64, error) { return h.kilobytes(h.heap.own) }, tolerance{0, 220}, tolerance{0.25, 5000}},
 	{"libraries' heap, KB", median, func(h *host) (float64, error) { return h.kilobytes(h.heap.ofLibraries) }, tolerance{0, 400}, tolerance{0.25, 2000}},
 	{"anonymous memory, MB", median, (*host).anonymousMemory, tolerance{0.1, 1}, tolerance{0.25, 5}},
 	{"file descriptors", median, (*host).descriptors, tolerance{0, 6}, tolerance{0.25, 10}},
