@@ -101,15 +101,6 @@ bool services_refuse_learner(struct services *services, const Etcdserverpb__Rang
     return !range->serializable && services_is_learner(services);
 }
 
-/* The calls that `kedgectl status` and `kedgeutl init` need. For other clients, a learner refuses MemberList, as in etcd. */
-bool services_is_status_call(const struct call *call)
-{
-    return strcmp(call->route->path, "/kedgepb.Insight/Vitals") == 0 ||
-           strcmp(call->route->path, "/kedgepb.Insight/Setup") == 0 ||
-           (strcmp(call->route->path, "/etcdserverpb.Cluster/MemberList") == 0 &&
-            call_metadata(call, STATUS_CLIENT_METADATA).data != NULL);
-}
-
 int services_intercept(void *owner, struct call *call)
 {
     struct services *services = owner;

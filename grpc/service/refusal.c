@@ -2,6 +2,17 @@
  * in ways that make clients try another member. */
 #include "grpc/service/services.h"
 
+#include "grpc/status_client.h"
+
+/* The calls that `kedgectl status` and `kedgeutl init` need. For other clients, a learner refuses MemberList, as in etcd. */
+bool services_is_status_call(const struct call *call)
+{
+    return strcmp(call->route->path, "/kedgepb.Insight/Vitals") == 0 ||
+           strcmp(call->route->path, "/kedgepb.Insight/Setup") == 0 ||
+           (strcmp(call->route->path, "/etcdserverpb.Cluster/MemberList") == 0 &&
+            call_metadata(call, STATUS_CLIENT_METADATA).data != NULL);
+}
+
 /* A start needs the disk, so waiting for a request timeout would only hold clients that the others can serve. */
 static bool start_hangs(const struct services *services)
 {
