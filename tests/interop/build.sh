@@ -14,6 +14,7 @@
 #   build.sh kubernetes   Kubernetes' control plane as well (ten minutes, the
 #                         folder kubernetes holds its pins), for
 #                         tests/e2e/kubernetes/control_plane_test.py
+#   build.sh kubernetes138  kube-apiserver138 as well (ten minutes)
 #   build.sh versitygw    a store of objects as well, for tests/e2e/backup/versitygw_test.py
 #   build.sh soak         the soak test as well
 #   build.sh workloads    the client of tests/bench/survey as well
@@ -23,9 +24,9 @@ set -eu
 
 for target in "$@"; do
 	case $target in
-	older | etcd36 | robustness | kubernetes | versitygw | soak | workloads) ;;
+	older | etcd36 | robustness | kubernetes | kubernetes138 | versitygw | soak | workloads) ;;
 	*)
-		echo "build.sh: unknown target $target (older, etcd36, robustness, kubernetes, versitygw, soak, workloads)" >&2
+		echo "build.sh: unknown target $target (older, etcd36, robustness, kubernetes, kubernetes138, versitygw, soak, workloads)" >&2
 		exit 2
 		;;
 	esac
@@ -43,7 +44,7 @@ root=$(cd ../.. && pwd)
 bin=${INTEROP_BIN:-$root/build/interop/bin}
 PATH=$PATH:/usr/local/go/bin
 export PATH
-# A toolchain other than the installed one is never fetched.
+# Only kubernetes138 may fetch another toolchain than the installed one.
 export GOTOOLCHAIN=local CGO_ENABLED=0 GOFLAGS="-mod=readonly -trimpath -buildvcs=false -p=2"
 mkdir -p "$bin"
 
@@ -112,6 +113,12 @@ if wants kubernetes; then
 	for name in kube-apiserver kube-controller-manager kube-scheduler kubectl; do
 		official $name kubernetes k8s.io/kubernetes/cmd/$name
 	done
+fi
+if wants kubernetes138; then
+	# Kubernetes 1.38 needs Go 1.27. Go fetches the toolchain that go.mod pins as a module, and verifies its checksum.
+	GOTOOLCHAIN=auto
+	official kube-apiserver138 kubernetes138 k8s.io/kubernetes/cmd/kube-apiserver
+	GOTOOLCHAIN=local
 fi
 if wants versitygw; then
 	official versitygw versitygw github.com/versity/versitygw/cmd/versitygw
