@@ -176,7 +176,7 @@ static const struct cli_flag check_kubernetes_flags[] = {
     TIME("duration", "1m", "how long each run applies the load"),
     BOOL("find-max", "find the largest size that passes (to 10%), and confirm it for 5 times as long"),
     {"dialect", 0, CLI_STRING, "1.37", "1.37|1.38", false, "Kubernetes version whose requests are sent"},
-    {"api-servers", 0, CLI_INT, "3", NULL, false, "number of API servers; they are spread over the endpoints"},
+    {"api-servers", 0, CLI_INT, "3", NULL, false, "number of API servers; each has 73 connections to each endpoint"},
     {"pods-per-node", 0, CLI_INT, "30", NULL, false, "pods of 10 KB to create for each node before the load"},
     {"pod-churn", 0, CLI_INT, "20", NULL, false, "pod lifecycles per second for every 1,000 nodes"},
     BOOL("list-storm", "after a third of the run, all API servers list everything at once"),
@@ -296,9 +296,12 @@ static const char check_datascale_about[] =
 
 static const char check_kubernetes_about[] =
     "Sends the requests that the API servers of a Kubernetes cluster send: node leases, node statuses, pods, events,\n"
-    "watches, consistent reads and lists. It works against kedge and etcd. Requests are due at fixed times, and\n"
-    "latency counts from then. The check passes if write p99 is below 100 ms, watch lag p99 is below 1 s, no request\n"
-    "fails, and each watcher sees each revision once. Progress goes to standard error.\n"
+    "watches, GETs and lists. It works against kedge and etcd. Requests are due at fixed times, and latency counts\n"
+    "from then. The check passes if write p99 is below 100 ms, watch lag p99 is below 1 s, no request fails, and each\n"
+    "watcher sees each revision once. Progress goes to standard error.\n"
+    "\n"
+    "With --dialect=1.38, a GET waits until the API server's watch has reached the store's revision. The controller's\n"
+    "GETs and lists show that wait for a resource that is read 20 times a second, and never written.\n"
     "\n"
     "The check does not start if keys with the prefix already exist. It stops when the database is 70% full, and it\n"
     "deletes its keys and leases afterwards. Their history takes space until the next compaction. The check compacts\n"

@@ -83,6 +83,7 @@ struct client_options {
     bool anonymous;       /* refuse to connect with a client certificate that has a common name, even after a reload */
     bool fail_fast;       /* fail calls with Unavailable instead of waiting if no endpoint is reachable */
     bool repeat_old_auth; /* repeat a call that is refused because users or roles changed while it was in flight */
+    bool bandwidth_pings; /* send grpc-go's bandwidth pings and window updates, to put the same load on the server */
     bool for_status;      /* ask unready members and learners to serve status calls too (grpc/status_client.h) */
     /* Called after each failed connection attempt, with the monotonic time since which calls wait. May be NULL. */
     void (*on_waiting)(void *owner, struct client *client, uint64_t since_ms);

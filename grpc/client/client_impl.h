@@ -42,6 +42,7 @@ struct client_link {
     uint64_t asked_ms;       /* when the first call since the last read started; 0 = there was none */
     uint64_t avoid_until_ms; /* set when the endpoint refuses a call; other links are preferred until then */
     bool ping_sent, draining;
+    bool bandwidth_ping_sent;
     bool settled; /* the server's SETTINGS arrived */
     bool silent;  /* the server's SETTINGS or a ping ack timed out */
     bool asked_tls, sent_hello, tls;

@@ -321,7 +321,7 @@ static void on_dialed(struct dial *dial, int fd, const char *failure)
     }
     uint64_t dial_ms = link->client->options.dial_timeout_ms;
     link->phase = LINK_GREETING;
-    link->draining = link->settled = link->ping_sent = link->silent = false;
+    link->draining = link->settled = link->ping_sent = link->bandwidth_ping_sent = link->silent = false;
     link->first_len = 0;
     greet(link);
     link->connection = connection_new(link->client->loop, fd, &protocol, link);

@@ -1,6 +1,7 @@
 /* Sends and receives the client's calls as HTTP/2 streams. */
 #include "base/check.h"
 #include "base/os/clock.h"
+#include "grpc/bandwidth_ping.h"
 #include "grpc/client/client_impl.h"
 #include "grpc/gzip.h"
 #include "grpc/session_limits.h"
@@ -233,6 +234,27 @@ static void deliver_headers(struct client_call *call, const nghttp2_frame *frame
     }
 }
 
+/* After a DATA frame, grpc-go sends a window update and a ping, unless it still waits for the last ping's ack. It also
+ * sends a window update whenever a quarter of its window is used. */
+static void imitate_grpc_go(struct client_link *link, const nghttp2_frame *frame)
+{
+    enum { QUARTER_WINDOW = 16 * 1024 };
+    if (frame->hd.type == NGHTTP2_PING && bandwidth_ping_matches(frame->ping.opaque_data)) {
+        link->bandwidth_ping_sent = false;
+    }
+    if (frame->hd.type != NGHTTP2_DATA) {
+        return;
+    }
+    int32_t used = nghttp2_session_get_effective_recv_data_length(link->session);
+    if (!link->bandwidth_ping_sent || used >= QUARTER_WINDOW) {
+        nghttp2_submit_window_update(link->session, NGHTTP2_FLAG_NONE, 0, used);
+    }
+    if (!link->bandwidth_ping_sent) {
+        link->bandwidth_ping_sent = true;
+        nghttp2_submit_ping(link->session, NGHTTP2_FLAG_NONE, bandwidth_ping_payload);
+    }
+}
+
 static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
     struct client_link *link = user;
@@ -242,6 +264,9 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         client_link_on_goaway(link, &frame->goaway);
     } else if (frame->hd.type == NGHTTP2_HEADERS) {
         deliver_headers(call_of(session, frame->hd.stream_id), frame);
+    }
+    if (link->client->options.bandwidth_pings) {
+        imitate_grpc_go(link, frame);
     }
     end_unheard(session, frame);
     return 0;

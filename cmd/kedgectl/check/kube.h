@@ -28,9 +28,12 @@ void kube_latency_add(struct kube_latency *l, uint64_t ns);
 double kube_latency_ms(const struct kube_latency *l, double quantile); /* 0 without samples */
 
 struct kube_result {
-    struct kube_latency write, watch_lag, read, list;
-    struct kube_latency dispatch;  /* how late the generator itself noticed that a request was due */
-    double seconds, generator_cpu; /* CPU as a share of one core */
+    struct kube_latency write, watch_lag, list;
+    struct kube_latency get, consistent_list; /* of the controller, which reads one quiet resource often */
+    struct kube_latency pod_get;              /* before a pod's status is patched, or the pod is deleted */
+    struct kube_latency read;                 /* consistent lists that are scattered over the resources */
+    struct kube_latency dispatch;             /* how late the generator itself noticed that a request was due */
+    double seconds, generator_cpu;            /* CPU as a share of one core */
     uint64_t writes, bytes, conflicts, compactions, listed_keys, errors;
     uint64_t events, missed, out_of_order, watches_cancelled, reconnects;
     char first_error[256];

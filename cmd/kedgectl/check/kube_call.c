@@ -48,6 +48,12 @@ ProtobufCBinaryData kube_resource_prefix(struct kube *k, unsigned resource)
     return session_bytes(arena_printf(&k->scratch, "%s%s/", k->options->prefix, name));
 }
 
+ProtobufCBinaryData kube_object_key(struct kube *k, unsigned resource, uint64_t name)
+{
+    const char *prefix = (const char *)kube_resource_prefix(k, resource).data;
+    return session_bytes(arena_printf(&k->scratch, "%s%012llu", prefix, (unsigned long long)name));
+}
+
 static void on_response(struct client_call *call, struct bytes message)
 {
     struct unary *u = client_call_state(call);
@@ -70,14 +76,14 @@ static void on_end(struct client_call *call, enum grpc_code code, const char *te
     free(u);
 }
 
-void kube_call(struct kube_server *server, const char *path, const ProtobufCMessage *request,
+void kube_call(struct kube_server *server, unsigned resource, const char *path, const ProtobufCMessage *request,
                const ProtobufCMessageDescriptor *type, kube_done *done, void *state)
 {
     static const struct client_handler handler = {.on_message = on_response, .on_end = on_end};
     struct unary *u = mem_alloc(sizeof *u);
     *u = (struct unary){.server = server, .type = type, .done = done, .state = state};
     struct client_call_options options = {.timeout_ms = KUBE_TIMEOUT_MS, .state = u};
-    struct client_call *call = client_open(server->client, path, &handler, &options);
+    struct client_call *call = client_open(server->clients[resource], path, &handler, &options);
     server->kube->calls++;
     client_send_message(call, request);
     client_half_close(call);
@@ -111,7 +117,8 @@ void kube_request_status(struct kube_server *server)
 {
     Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     server->kube->database.next_status = INT64_MAX;
-    kube_call(server, MAINTENANCE_STATUS, &request.base, &etcdserverpb__status_response__descriptor, on_status, NULL);
+    kube_call(server, KUBE_MAINTENANCE, MAINTENANCE_STATUS, &request.base, &etcdserverpb__status_response__descriptor,
+              on_status, NULL);
 }
 
 void kube_check_quota(struct kube_server *server, size_t bytes)

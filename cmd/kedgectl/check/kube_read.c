@@ -1,4 +1,4 @@
-/* The reads of check kubernetes: consistent reads from the watch cache, lists and counts (see kube_impl.h). */
+/* The reads of check kubernetes: GETs, consistent reads from the watch cache, lists and counts (see kube_impl.h). */
 #include "base/pb/wire.h"
 #include "cmd/common/ops.h"
 #include "cmd/kedgectl/check/kube_impl.h"
@@ -10,34 +10,79 @@
 
 /* --- consistent reads --------------------------------------------------------------------------------------------- */
 
-struct kube_read {
-    struct list node;
-    struct kube_watcher *watcher;
-    int64_t revision;
-    uint64_t due_ns;
-};
-
-static void on_revision(struct kube_server *server, void *state, const ProtobufCMessage *response)
+static struct kube_read *new_read(struct kube_read read)
 {
-    const Etcdserverpb__RangeResponse *r = (const Etcdserverpb__RangeResponse *)response;
-    struct kube_read *read = state;
-    if (r == NULL || r->header == NULL) {
-        free(read);
-        return;
-    }
-    read->revision = r->header->revision;
-    list_push_back(&server->kube->reads, &read->node);
+    struct kube_read *copy = mem_alloc(sizeof *copy);
+    *copy = read;
+    list_init(&copy->node);
+    return copy;
 }
 
-void kube_consistent_read(struct kube_watcher *watcher, uint64_t due_ns)
+/* A read that failed counts too: leaving it out would hide the slowest ones. */
+static void finish_read(struct kube_read *read)
+{
+    if (read->latency != NULL) {
+        kube_latency_add(read->latency, clock_monotonic_ns() - read->due_ns);
+    }
+    list_remove(&read->node);
+    if (read->done != NULL) {
+        read->done(read->state);
+    }
+    free(read);
+}
+
+static void wait_for_watch(struct kube_read *read, int64_t revision)
+{
+    read->revision = revision;
+    list_push_back(&read->watcher->server->kube->reads, &read->node);
+}
+
+void kube_await(struct kube_read read, int64_t revision)
+{
+    wait_for_watch(new_read(read), revision);
+}
+
+static void on_revision(struct kube_server *server, void *read, const ProtobufCMessage *response)
+{
+    const Etcdserverpb__RangeResponse *r = (const Etcdserverpb__RangeResponse *)response;
+    (void)server;
+    if (r == NULL || r->header == NULL) {
+        finish_read(read);
+        return;
+    }
+    wait_for_watch(read, r->header->revision);
+}
+
+static void on_object(struct kube_server *server, void *read, const ProtobufCMessage *response)
+{
+    (void)server, (void)response;
+    finish_read(read);
+}
+
+static void read_key(struct kube_read read, ProtobufCBinaryData key, kube_done *done)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    struct kube_read *read = mem_alloc(sizeof *read);
-    *read = (struct kube_read){.watcher = watcher, .due_ns = due_ns};
-    list_init(&read->node);
-    request.key = kube_resource_prefix(watcher->server->kube, watcher->resource);
+    request.key = key;
     request.limit = 1;
-    kube_call(watcher->server, KV_RANGE, &request.base, &etcdserverpb__range_response__descriptor, on_revision, read);
+    kube_call(read.watcher->server, read.watcher->resource, KV_RANGE, &request.base,
+              &etcdserverpb__range_response__descriptor, done, new_read(read));
+}
+
+void kube_consistent_read(struct kube_read read)
+{
+    ProtobufCBinaryData key = kube_resource_prefix(read.watcher->server->kube, read.watcher->resource);
+    key.len--; /* the API server reads the prefix without its last slash, which no object has as its key */
+    read_key(read, key, on_revision);
+}
+
+void kube_get(struct kube_read read, uint64_t name)
+{
+    struct kube *k = read.watcher->server->kube;
+    if (k->options->dialect_138) {
+        kube_consistent_read(read);
+        return;
+    }
+    read_key(read, kube_object_key(k, read.watcher->resource, name), on_object);
 }
 
 static void request_progress(struct kube_watcher *w, uint64_t now)
@@ -66,9 +111,7 @@ void kube_serve_reads(struct kube *k)
         if (waiting) {
             kube_error(k, "a consistent read timed out waiting for watch progress");
         }
-        kube_latency_add(&k->result->read, now - read->due_ns);
-        list_remove(node);
-        free(read);
+        finish_read(read);
     }
 }
 
@@ -157,7 +200,7 @@ static void request_page(struct listing *l)
     request.revision = l->revision;
     request.limit = l->streamed ? 0 : PAGE_KEYS;
     struct client_call *call =
-        client_open(l->server->client, l->streamed ? KV_RANGE_STREAM : KV_RANGE, &handler, &options);
+        client_open(l->server->clients[l->resource], l->streamed ? KV_RANGE_STREAM : KV_RANGE, &handler, &options);
     k->calls++;
     client_send_message(call, &request.base);
     client_half_close(call);
@@ -176,5 +219,5 @@ void kube_count(struct kube_server *server, unsigned resource)
     request.key = kube_resource_prefix(server->kube, resource);
     request.range_end = ops_prefix_end(&server->kube->scratch, request.key);
     request.count_only = true;
-    kube_call(server, KV_RANGE, &request.base, &etcdserverpb__range_response__descriptor, NULL, NULL);
+    kube_call(server, resource, KV_RANGE, &request.base, &etcdserverpb__range_response__descriptor, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* The schedule of check kubernetes: which request is due when, from the first object to the last lease (see kube.h). */
 #include "cmd/kedgectl/check/check.h"
 #include "cmd/kedgectl/check/kube_impl.h"
+#include <math.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
@@ -10,14 +11,16 @@ enum {
     LEASE_SECONDS = 10,
     STATUS_SECONDS = 300,
     POD_WRITES = 9, /* a create, seven updates and a delete, about a second apart */
+    POD_GETS = 7,   /* all but the create and the binding follow a GET */
     EVENTS_PER_POD = 5,
     CONTROLLERS = 2,
     CONTROLLER_SECONDS = 2,
     CACHE_CHECK_SECONDS = 375,
-    READ_RESOURCES = 8,   /* consistent reads go to the busy resources and a few quiet ones */
-    JOINING_NODES = 2000, /* in one minute */
-    SETUP_WRITES = 64,    /* in flight */
-    BACKLOG_SECONDS = 15, /* of writes; beyond it the store counts as overloaded */
+    CONTROLLER_READS = 20, /* per second: kube-controller-manager's default rate limit for one controller */
+    READ_RESOURCES = 8,    /* consistent reads go to the busy resources and a few quiet ones */
+    JOINING_NODES = 2000,  /* in one minute */
+    SETUP_WRITES = 64,     /* in flight */
+    BACKLOG_SECONDS = 15,  /* of writes; beyond it the store counts as overloaded */
     DRAIN_SECONDS = 70,
     FAILED_DRAIN_SECONDS = 10, /* the check has failed already, and the server may be gone */
     MAX_STREAMS = 16,
@@ -25,17 +28,19 @@ enum {
 
 struct run;
 
-/* Requests of one kind, evenly paced. */
+/* Requests of one kind. */
 struct stream {
     void (*send)(struct run *r, uint64_t number, uint64_t due_ns);
     double next_ns, interval_ns; /* from the start of the load */
     uint64_t sent, limit;        /* limit 0 = none */
+    struct random *jitter;       /* NULL = the requests are evenly paced */
 };
 
 struct run {
     struct kube k;
     struct stream streams[MAX_STREAMS], *renewals;
-    size_t stream_count, endpoint_count;
+    size_t stream_count;
+    struct random controller_times;
     struct kube_object *leases, *nodes, *pods; /* pods: a ring of those that are changing */
     struct kube_object identities[KUBE_MAX_API_SERVERS], addresses[KUBE_MAX_API_SERVERS], controllers[CONTROLLERS];
     uint64_t node_count, next_renewal, steady_pods;
@@ -56,7 +61,8 @@ static struct kube_server *server_for(struct run *r, uint64_t number)
 
 static void write_lease(struct run *r, uint64_t node, uint64_t due_ns)
 {
-    kube_write(server_for(r, node), (struct kube_change){KUBE_LEASES, node, &r->leases[node], LEASE_BYTES, 0, due_ns});
+    kube_write(server_for(r, node),
+               (struct kube_change){KUBE_LEASES, node, &r->leases[node], LEASE_BYTES, 0, due_ns, false});
 }
 
 static void renew_lease(struct run *r, uint64_t number, uint64_t due_ns)
@@ -70,20 +76,21 @@ static void write_node(struct run *r, uint64_t number, uint64_t due_ns)
 {
     uint64_t node = number % r->node_count;
     kube_write(server_for(r, node),
-               (struct kube_change){KUBE_NODES, node, &r->nodes[node], KUBE_LARGE_VALUE, 0, due_ns});
+               (struct kube_change){KUBE_NODES, node, &r->nodes[node], KUBE_LARGE_VALUE, 0, due_ns, false});
 }
 
-static void write_pod(struct run *r, uint64_t life, size_t bytes, uint64_t due_ns)
+static void write_pod(struct run *r, uint64_t life, size_t bytes, uint64_t due_ns, bool get_first)
 {
     struct kube_object *object = &r->pods[life % (POD_WRITES * r->pod_stride)];
-    kube_write(server_for(r, life), (struct kube_change){KUBE_PODS, r->steady_pods + life, object, bytes, 0, due_ns});
+    kube_write(server_for(r, life),
+               (struct kube_change){KUBE_PODS, r->steady_pods + life, object, bytes, 0, due_ns, get_first});
 }
 
 /* Pod lifecycles overlap: consecutive writes create the youngest pod, update seven others and delete the oldest. */
 static void churn_pod(struct run *r, uint64_t number, uint64_t due_ns)
 {
     uint64_t left = POD_WRITES - 1 - number % POD_WRITES;
-    write_pod(r, number / POD_WRITES + left * r->pod_stride, left > 0 ? KUBE_LARGE_VALUE : 0, due_ns);
+    write_pod(r, number / POD_WRITES + left * r->pod_stride, left > 0 ? KUBE_LARGE_VALUE : 0, due_ns, left < POD_GETS);
 }
 
 static void write_event(struct run *r, uint64_t number, uint64_t due_ns)
@@ -96,7 +103,7 @@ static void renew_identity(struct run *r, uint64_t number, uint64_t due_ns)
     struct kube_server *server = server_for(r, number);
     unsigned i = server->index;
     kube_write(server,
-               (struct kube_change){KUBE_LEASES, IDENTITY_NAMES + i, &r->identities[i], LEASE_BYTES, 0, due_ns});
+               (struct kube_change){KUBE_LEASES, IDENTITY_NAMES + i, &r->identities[i], LEASE_BYTES, 0, due_ns, false});
     kube_write_address(server, &r->addresses[i]);
 }
 
@@ -104,13 +111,27 @@ static void renew_controller(struct run *r, uint64_t number, uint64_t due_ns)
 {
     uint64_t i = number % CONTROLLERS;
     kube_write(server_for(r, i),
-               (struct kube_change){KUBE_LEASES, CONTROLLER_NAMES + i, &r->controllers[i], 500, 0, due_ns});
+               (struct kube_change){KUBE_LEASES, CONTROLLER_NAMES + i, &r->controllers[i], 500, 0, due_ns, false});
 }
 
 static void read_consistently(struct run *r, uint64_t number, uint64_t due_ns)
 {
     uint64_t resource = number / r->k.options->api_servers % READ_RESOURCES;
-    kube_consistent_read(&server_for(r, number)->watchers[resource], due_ns);
+    kube_consistent_read((struct kube_read){
+        .watcher = &server_for(r, number)->watchers[resource], .due_ns = due_ns, .latency = &r->k.result->read});
+}
+
+/* A controller that works through its queue. It alternates between a GET and a consistent list. */
+static void read_as_controller(struct run *r, uint64_t number, uint64_t due_ns)
+{
+    struct kube_read read = {.watcher = &r->k.servers[0].watchers[KUBE_CONTROLLED], .due_ns = due_ns};
+    if (number % 2 == 0) {
+        read.latency = &r->k.result->get;
+        kube_get(read, 0);
+        return;
+    }
+    read.latency = &r->k.result->consistent_list;
+    kube_consistent_read(read);
 }
 
 /* The step is coprime to the number of resources, which keeps the lists of the large ones apart. */
@@ -169,6 +190,9 @@ static void plan(struct run *r)
     add_stream(r, renew_identity, servers / LEASE_SECONDS);
     add_stream(r, renew_controller, (double)CONTROLLERS / CONTROLLER_SECONDS);
     add_stream(r, read_consistently, nodes / 100);
+    /* Evenly paced reads would lock onto the API server's timer for progress requests. */
+    random_seed(&r->controller_times, 2);
+    add_stream(r, read_as_controller, CONTROLLER_READS)->jitter = &r->controller_times;
     add_stream(r, check_cache, servers * KUBE_WATCHED / CACHE_CHECK_SECONDS);
     add_stream(r, count_events, servers / 60);
     if (o->compact_ns > 0) {
@@ -176,15 +200,24 @@ static void plan(struct run *r)
     }
     if (o->list_storm) {
         r->streams[r->stream_count++] =
-            (struct stream){list_everything, (double)o->duration_ns / 3, 0, 0, o->api_servers};
+            (struct stream){list_everything, (double)o->duration_ns / 3, 0, 0, o->api_servers, NULL};
     }
     if (o->join_storm) {
         r->streams[r->stream_count++] =
-            (struct stream){join_node, (double)o->duration_ns / 2, 60e9 / JOINING_NODES, 0, JOINING_NODES};
+            (struct stream){join_node, (double)o->duration_ns / 2, 60e9 / JOINING_NODES, 0, JOINING_NODES, NULL};
     }
     r->backlog_limit =
         5000 + (uint64_t)(BACKLOG_SECONDS * (nodes / LEASE_SECONDS + churn * (POD_WRITES + EVENTS_PER_POD)));
     r->pod_stride = (uint64_t)churn + 1;
+}
+
+/* With jitter, the intervals are exponentially distributed, as between independent events. */
+static double next_interval_ns(const struct stream *s)
+{
+    if (s->jitter == NULL) {
+        return s->interval_ns;
+    }
+    return -log(1 - random_unit(s->jitter)) * s->interval_ns;
 }
 
 /* Sends what is due. Returns when the next request is due, or 0 if there is none. */
@@ -201,7 +234,7 @@ static uint64_t send_due(struct run *r, uint64_t now)
             }
             kube_latency_add(&r->k.result->dispatch, now - due);
             s->send(r, s->sent++, due);
-            s->next_ns += s->interval_ns;
+            s->next_ns += next_interval_ns(s);
         }
     }
     return earliest;
@@ -209,22 +242,12 @@ static uint64_t send_due(struct run *r, uint64_t now)
 
 /* --- the loop ----------------------------------------------------------------------------------------------------- */
 
-static void connect_server(struct run *r, struct kube_server *server)
-{
-    server->endpoints[0] = r->k.session->endpoints[server->endpoint++ % r->endpoint_count];
-    struct client_options options = session_options(r->k.session, server->endpoints);
-    options.fail_fast = true;
-    server->client = client_new(r->k.loop, &options);
-}
-
-/* An API server whose connection broke moves to the next endpoint and resumes its watches there. */
+/* Watches whose connection broke resume on the endpoints that still work. */
 static void reconnect(struct run *r, uint64_t now)
 {
     for (unsigned i = 0; i < r->k.options->api_servers; i++) {
         struct kube_server *server = &r->k.servers[i];
         if (server->reconnect_ns != 0 && now >= server->reconnect_ns) {
-            client_free(server->client);
-            connect_server(r, server);
             server->reconnect_ns = 0;
             r->k.result->reconnects++;
             kube_open_watches(server);
@@ -240,8 +263,8 @@ static void step(struct run *r, uint64_t until_ns)
         kube_stop(k, "interrupted");
     }
     reconnect(r, clock_monotonic_ns());
-    kube_send_writes(k);
     kube_serve_reads(k);
+    kube_send_writes(k);
     arena_reset(&k->scratch);
     uint64_t now = clock_monotonic_ns(), longest = (list_empty(&k->reads) ? 50 : 1) * KUBE_MS;
     uint64_t wait = until_ns <= now ? 0 : until_ns - now < longest ? until_ns - now : longest;
@@ -301,9 +324,10 @@ static void create_objects(struct run *r)
         } else if (i < 2 * nodes) {
             write_node(r, i, 0);
         } else if (i < lasting) {
-            kube_write(server_for(r, i), (struct kube_change){KUBE_PODS, i - 2 * nodes, NULL, KUBE_LARGE_VALUE, 0, 0});
+            kube_write(server_for(r, i),
+                       (struct kube_change){KUBE_PODS, i - 2 * nodes, NULL, KUBE_LARGE_VALUE, 0, 0, false});
         } else {
-            write_pod(r, i - lasting, KUBE_LARGE_VALUE, 0);
+            write_pod(r, i - lasting, KUBE_LARGE_VALUE, 0, false);
         }
         while (k->writes >= SETUP_WRITES) {
             step(r, UINT64_MAX);
@@ -320,6 +344,10 @@ static void set_up(struct run *r)
     struct kube *k = &r->k;
     for (unsigned i = 0; i < k->options->api_servers; i++) {
         kube_request_status(&k->servers[i]);
+        /* This connects the clients. Otherwise every watch would go to the member that finishes a handshake first. */
+        for (unsigned resource = 0; resource < KUBE_MAINTENANCE; resource++) {
+            kube_count(&k->servers[i], resource);
+        }
     }
     drain(r);
     create_objects(r);
@@ -409,17 +437,7 @@ static void init(struct run *r)
     r->leases = mem_zalloc((r->node_count + JOINING_NODES) * sizeof *r->leases);
     r->nodes = mem_zalloc((r->node_count + JOINING_NODES) * sizeof *r->nodes);
     r->pods = mem_zalloc(POD_WRITES * r->pod_stride * sizeof *r->pods);
-    do {
-        r->endpoint_count++;
-    } while (k->session->endpoints[r->endpoint_count] != NULL);
-    k->servers = mem_zalloc(o->api_servers * sizeof *k->servers);
-    for (unsigned i = 0; i < o->api_servers; i++) {
-        struct kube_server *server = &k->servers[i];
-        server->kube = k;
-        server->index = server->endpoint = i;
-        list_init(&server->ready);
-        connect_server(r, server);
-    }
+    kube_connect(k);
 }
 
 void kube_run(struct session *s, const struct kube_options *options, struct kube_result *out)
@@ -433,14 +451,11 @@ void kube_run(struct session *s, const struct kube_options *options, struct kube
         run_load(&r);
     }
     k->closing = true;
-    for (unsigned i = 0; i < options->api_servers; i++) {
-        client_free(k->servers[i].client);
-    }
+    kube_disconnect(k);
     revoke_leases(k);
     buffer_free(&k->leases);
     buffer_free(&k->sightings);
     arena_free(&k->scratch);
-    free(k->servers);
     free(k->noise);
     free(r.leases);
     free(r.nodes);

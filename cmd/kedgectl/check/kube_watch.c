@@ -124,7 +124,7 @@ static void open_watch(struct kube_watcher *w)
     create.prev_kv = !k->options->dialect_138;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
-    w->call = client_open(w->server->client, WATCH_WATCH, &handler, &options);
+    w->call = client_open(w->server->clients[w->resource], WATCH_WATCH, &handler, &options);
     client_send_message(w->call, &request.base);
 }
 
@@ -135,6 +135,9 @@ void kube_open_watches(struct kube_server *server)
         struct kube_watcher *w = &server->watchers[resource];
         w->server = server;
         w->resource = resource;
+        if (w->call != NULL) {
+            continue;
+        }
         /* A resource that never changed may be behind a compaction. An API server would list it again. */
         if (w->revision > 0 && k->written[resource] == 0 && resource > KUBE_PODS && w->revision < k->revision) {
             w->revision = k->revision;

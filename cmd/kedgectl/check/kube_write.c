@@ -104,6 +104,18 @@ static void note_success(struct kube_write *w, int64_t revision)
     }
 }
 
+static void make_ready(void *state)
+{
+    struct kube_write *w = state;
+    list_push_back(&w->server->ready, &w->node);
+}
+
+static struct kube_read read_before(struct kube_write *w, void (*done)(void *state))
+{
+    return (struct kube_read){
+        .watcher = &w->server->watchers[w->change.resource], .due_ns = w->change.due_ns, .done = done, .state = w};
+}
+
 static void on_written(struct kube_server *server, void *state, const ProtobufCMessage *response)
 {
     const Etcdserverpb__TxnResponse *r = (const Etcdserverpb__TxnResponse *)response;
@@ -139,29 +151,51 @@ static void on_written(struct kube_server *server, void *state, const ProtobufCM
         w->unsure = true;
     }
     k->result->conflicts++;
-    list_push_back(&server->ready, &w->node);
+    if (current == NULL && k->options->dialect_138 && w->change.resource < KUBE_WATCHED) {
+        kube_await(read_before(w, make_ready), r->header->revision); /* the cache must have the current object */
+        return;
+    }
+    make_ready(w);
+}
+
+static void on_got(void *state)
+{
+    struct kube_write *w = state;
+    w->change.due_ns = clock_monotonic_ns();
+    make_ready(w);
+}
+
+static void send_get(struct kube_write *w)
+{
+    struct kube_read read = read_before(w, on_got);
+    read.latency = &w->server->kube->result->pod_get;
+    w->change.get_first = false;
+    kube_get(read, w->change.name);
 }
 
 static void send_write(struct kube_write *w)
 {
     struct kube *k = w->server->kube;
     const struct kube_change *c = &w->change;
-    ProtobufCBinaryData prefix = kube_resource_prefix(k, c->resource);
-    const char *key = arena_printf(&k->scratch, "%s%012llu", (const char *)prefix.data, (unsigned long long)c->name);
+    if (c->get_first) {
+        send_get(w);
+        return;
+    }
     /* A value begins with the time at which it was due, from which watchers compute their lag. */
     uint8_t value[KUBE_LARGE_VALUE];
     memcpy(value, k->noise + random_below(&k->random, KUBE_NOISE_BYTES - sizeof value), c->bytes);
     put_be64(value, c->due_ns);
     bool cached = k->options->dialect_138 && c->resource < KUBE_WATCHED;
     struct txn t;
-    txn_init(&t, session_bytes(key), bytes_of(value, c->bytes), w->unsure || (c->object->revision != 0 && !cached));
+    txn_init(&t, kube_object_key(k, c->resource, c->name), bytes_of(value, c->bytes),
+             w->unsure || (c->object->revision != 0 && !cached));
     t.put.lease = c->lease;
     t.compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
     t.compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
     w->stale = w->stale && c->object->revision > 1;
     t.compare.mod_revision = c->object->revision - w->stale;
     w->server->in_flight++;
-    kube_call(w->server, KV_TXN, &t.request.base, &etcdserverpb__txn_response__descriptor, on_written, w);
+    kube_call(w->server, c->resource, KV_TXN, &t.request.base, &etcdserverpb__txn_response__descriptor, on_written, w);
     kube_check_quota(w->server, c->bytes);
 }
 
@@ -219,7 +253,7 @@ static void on_granted(struct kube_server *server, void *object, const ProtobufC
         k->event_lease = id;
     } else {
         kube_write(server, (struct kube_change){KUBE_ADDRESSES, server->index, object, ADDRESS_BYTES, id,
-                                                clock_monotonic_ns()});
+                                                clock_monotonic_ns(), false});
     }
 }
 
@@ -227,7 +261,8 @@ static void grant(struct kube_server *server, int64_t ttl, struct kube_object *o
 {
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     request.ttl = ttl;
-    kube_call(server, LEASE_GRANT, &request.base, &etcdserverpb__lease_grant_response__descriptor, on_granted, object);
+    kube_call(server, object == NULL ? KUBE_EVENTS : KUBE_ADDRESSES, LEASE_GRANT, &request.base,
+              &etcdserverpb__lease_grant_response__descriptor, on_granted, object);
 }
 
 void kube_grant_event_lease(struct kube_server *server)
@@ -243,7 +278,7 @@ void kube_write_event(struct kube_server *server, uint64_t name, uint64_t due_ns
     if (++k->event_lease_uses >= EVENT_LEASE_USES || due_ns >= k->event_lease_ns + EVENT_LEASE_SECONDS * KUBE_SECOND) {
         kube_grant_event_lease(server);
     }
-    kube_write(server, (struct kube_change){KUBE_EVENTS, name, NULL, EVENT_BYTES, k->event_lease, due_ns});
+    kube_write(server, (struct kube_change){KUBE_EVENTS, name, NULL, EVENT_BYTES, k->event_lease, due_ns, false});
 }
 
 void kube_write_address(struct kube_server *server, struct kube_object *object)
@@ -272,7 +307,8 @@ static void on_compaction_claimed(struct kube_server *server, void *state, const
     k->compact_version++;
     k->compact_revision = r->header->revision;
     k->result->compactions++;
-    kube_call(server, KV_COMPACT, &request.base, &etcdserverpb__compaction_response__descriptor, NULL, NULL);
+    kube_call(server, KUBE_MAINTENANCE, KV_COMPACT, &request.base, &etcdserverpb__compaction_response__descriptor, NULL,
+              NULL);
 }
 
 void kube_compact(struct kube_server *server)
@@ -284,5 +320,6 @@ void kube_compact(struct kube_server *server)
     t.compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION;
     t.compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VERSION;
     t.compare.version = k->compact_version;
-    kube_call(server, KV_TXN, &t.request.base, &etcdserverpb__txn_response__descriptor, on_compaction_claimed, NULL);
+    kube_call(server, KUBE_MAINTENANCE, KV_TXN, &t.request.base, &etcdserverpb__txn_response__descriptor,
+              on_compaction_claimed, NULL);
 }

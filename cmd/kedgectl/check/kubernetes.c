@@ -113,6 +113,9 @@ static void print_text(const struct kube_options *o, const struct kube_result *r
                per_second(r, r->bytes) / 1e6, r->seconds);
         print_latency("Writes:", &r->write);
         print_latency("Watch lag:", &r->watch_lag);
+        print_latency("Controller GETs:", &r->get);
+        print_latency("Controller lists:", &r->consistent_list);
+        print_latency("Pod GETs:", &r->pod_get);
         print_latency("Consistent reads:", &r->read);
         print_latency("Lists:", &r->list);
         printf("%s: Write p99 must be below %d ms\n", verdict(writes_fast(r)), WRITE_P99_MS);
@@ -177,6 +180,9 @@ static void json_run(struct buffer *out, const struct kube_options *o, const str
     }
     json_latency(out, "write", &r->write);
     json_latency(out, "watch_lag", &r->watch_lag);
+    json_latency(out, "get", &r->get);
+    json_latency(out, "consistent_list", &r->consistent_list);
+    json_latency(out, "pod_get", &r->pod_get);
     json_latency(out, "consistent_read", &r->read);
     json_latency(out, "list", &r->list);
     json_latency(out, "generator_delay", &r->dispatch);

@@ -159,11 +159,10 @@ static void step(struct load *l)
 
 /* --- running the load --------------------------------------------------------------------------------------------- */
 
-/* Raises the limit on open files, because a thousand connections exceed the usual soft limit. */
-static void allow_files(unsigned clients)
+void load_allow_connections(size_t count)
 {
     struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < clients + 64U) {
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < count + 64) {
         limit.rlim_cur = limit.rlim_max;
         setrlimit(RLIMIT_NOFILE, &limit);
     }
@@ -173,7 +172,7 @@ static void begin(struct load *l)
 {
     const struct load_options *o = l->options;
     struct client_options options = session_options(l->session, l->session->endpoints);
-    allow_files(o->clients);
+    load_allow_connections(o->clients);
     l->prefix_bytes = strlen(o->prefix);
     l->key = mem_zalloc(l->prefix_bytes + o->key_bytes);
     memcpy(l->key, o->prefix, l->prefix_bytes);

@@ -28,6 +28,8 @@ def run_load(member, *flags):
     # Each second has 10 lease renewals and 18 pod writes for three watchers, 10 events and a consistent read.
     check(report["writes"] >= 38 and report["events"] >= 3 * 28 and report["consistent_read"]["count"] >= 1, str(report))
     check(report["writes"] == report["write"]["count"] and report["watch_lag"]["count"] > 0, str(report))
+    # The controller reads 20 times a second, and 14 of the pod writes follow a GET.
+    check(report["get"]["count"] >= 5 and report["consistent_list"]["count"] >= 5 and report["pod_get"]["count"] >= 14, str(report))
     expect_nothing_left(member)
     return report
 
