@@ -15,6 +15,7 @@
 #                         folder kubernetes holds its pins), for
 #                         tests/e2e/kubernetes/control_plane_test.py
 #   build.sh kubernetes138  kube-apiserver138 as well (ten minutes)
+#   build.sh controlplane  the load generator for real API servers as well
 #   build.sh versitygw    a store of objects as well, for tests/e2e/backup/versitygw_test.py
 #   build.sh soak         the soak test as well
 #   build.sh workloads    the client of tests/bench/survey as well
@@ -24,9 +25,9 @@ set -eu
 
 for target in "$@"; do
 	case $target in
-	older | etcd36 | robustness | kubernetes | kubernetes138 | versitygw | soak | workloads) ;;
+	older | etcd36 | robustness | kubernetes | kubernetes138 | controlplane | versitygw | soak | workloads) ;;
 	*)
-		echo "build.sh: unknown target $target (older, etcd36, robustness, kubernetes, kubernetes138, versitygw, soak, workloads)" >&2
+		echo "build.sh: unknown target $target (older, etcd36, robustness, kubernetes, kubernetes138, controlplane, versitygw, soak, workloads)" >&2
 		exit 2
 		;;
 	esac
@@ -119,6 +120,9 @@ if wants kubernetes138; then
 	GOTOOLCHAIN=auto
 	official kube-apiserver138 kubernetes138 k8s.io/kubernetes/cmd/kube-apiserver
 	GOTOOLCHAIN=local
+fi
+if wants controlplane; then
+	build controlplane ./controlplane
 fi
 if wants versitygw; then
 	official versitygw versitygw github.com/versity/versitygw/cmd/versitygw

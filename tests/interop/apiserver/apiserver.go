@@ -2,6 +2,7 @@
 package apiserver
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -68,11 +69,16 @@ func writeSigningKey(file string) error {
 }
 
 // Start returns when the server is ready and has created a ConfigMap.
-func (s *Server) Start(ctx context.Context, nodes []*cluster.Node, flags ...string) (err error) {
+func (s *Server) Start(ctx context.Context, nodes []*cluster.Node, flags ...string) error {
 	var endpoints []string
 	for _, n := range nodes {
 		endpoints = append(endpoints, n.ClientURL())
 	}
+	return s.StartWith(ctx, endpoints, flags...)
+}
+
+// StartWith is Start for a store that is known only by its client URLs.
+func (s *Server) StartWith(ctx context.Context, endpoints []string, flags ...string) (err error) {
 	command := append(append([]string{}, s.command...), "--etcd-servers="+strings.Join(endpoints, ","))
 	if s.process, err = s.launcher.Start(s.log, append(command, flags...)); err != nil {
 		return err
@@ -89,30 +95,59 @@ func (s *Server) Start(ctx context.Context, nodes []*cluster.Node, flags ...stri
 	return nil
 }
 
-// Call sends a request, and decodes the response into result unless that is nil.
+// Pid returns the process ID of a server that runs.
+func (s *Server) Pid() int { return s.process.Pid() }
+
+// Request is a request with its own media types.
+type Request struct {
+	Method, Path, Body  string
+	ContentType, Accept string // JSON if empty
+	Result              any    // if not nil, receives the JSON of the response
+}
+
+// StatusError is a response that reports a failure.
+type StatusError struct {
+	Code int
+	text string
+}
+
+func (e *StatusError) Error() string { return e.text }
+
+// Call sends a request, and decodes the response into result unless that is nil. A PATCH is a server-side apply.
 func (s *Server) Call(ctx context.Context, method, path, body string, result any) error {
-	request, err := http.NewRequestWithContext(ctx, method, s.url+path, strings.NewReader(body))
+	r := Request{Method: method, Path: path, Body: body, Result: result}
+	if method == http.MethodPatch {
+		r.ContentType = "application/apply-patch+yaml"
+	}
+	return s.Send(ctx, r)
+}
+
+// Send returns when the whole response has arrived.
+func (s *Server) Send(ctx context.Context, r Request) error {
+	request, err := http.NewRequestWithContext(ctx, r.Method, s.url+r.Path, strings.NewReader(r.Body))
 	if err != nil {
 		return err
 	}
 	request.Header.Set("Authorization", "Bearer "+s.token)
-	request.Header.Set("Content-Type", "application/json")
-	if method == http.MethodPatch {
-		request.Header.Set("Content-Type", "application/apply-patch+yaml")
-	}
+	request.Header.Set("Content-Type", cmp.Or(r.ContentType, "application/json"))
+	request.Header.Set("Accept", cmp.Or(r.Accept, "application/json"))
 	response, err := s.http.Do(request)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
+	if response.StatusCode < 300 && r.Result == nil {
+		_, err = io.Copy(io.Discard, response.Body)
+		return err
+	}
 	text, err := io.ReadAll(response.Body)
-	if err == nil && response.StatusCode >= 300 {
-		err = fmt.Errorf("%s: %.200s", response.Status, text)
+	if err != nil {
+		return err
 	}
-	if err == nil && result != nil {
-		err = json.Unmarshal(text, result)
+	if response.StatusCode >= 300 {
+		return &StatusError{response.StatusCode, fmt.Sprintf("%s: %.200s", response.Status, text)}
 	}
-	return err
+	return json.Unmarshal(text, r.Result)
 }
 
 // Stop kills the server, if it runs.
