@@ -21,7 +21,7 @@ const (
 	requestTimeout = 30 * time.Second
 	maxInFlight    = 5000
 	writeP99MS     = 1000 // Kubernetes' objective for mutating API calls
-	delayP99MS     = 20   // above it, the load was not evenly paced
+	delayP99MS     = 20   // above it, the driver did not keep to its schedule
 )
 
 // A load is an open loop: a slow response delays only the later requests for the same object.
@@ -34,10 +34,12 @@ type load struct {
 	stop       context.CancelCauseFunc
 	inFlight   atomic.Int64
 
-	mu                          sync.Mutex
-	writes, gets, lists, delays samples
-	errors                      int
-	firstError                  string
+	mu                      sync.Mutex
+	gets, lists             samples // of the controller
+	podGets, scatteredLists samples
+	writes, delays          samples
+	errors                  int
+	firstError              string
 }
 
 type samples []time.Duration
@@ -61,6 +63,8 @@ type result struct {
 	Stopped         string  `json:"stopped"`
 	Write           latency `json:"write"`
 	Get             latency `json:"get"`
+	ConsistentList  latency `json:"consistent_list"`
+	PodGet          latency `json:"pod_get"`
 	ConsistentRead  latency `json:"consistent_read"`
 	GeneratorDelay  latency `json:"generator_delay"`
 	GeneratorBehind bool    `json:"generator_behind"`
@@ -128,15 +132,13 @@ func (l *load) send(ctx context.Context, into *samples, server int, r apiserver.
 	})
 }
 
-// pace starts the stream's requests until the end. The phase is a fraction of their interval.
-func (l *load) pace(ctx context.Context, s stream, phase float64, requests *sync.WaitGroup) {
-	for number := 0; ; number++ {
-		due := l.begin.Add(seconds((float64(number)+phase)/s.perSecond) - l.warmUp)
-		if !due.Before(l.end) || !sleepUntil(ctx, due) {
-			return
-		}
+// pace starts the stream's requests until the end. A random phase keeps the streams from sending in batches.
+func (l *load) pace(ctx context.Context, s stream, random *rand.Rand, requests *sync.WaitGroup) {
+	due := l.begin.Add(seconds(random.Float64()/s.perSecond) - l.warmUp)
+	for number := 0; due.Before(l.end) && sleepUntil(ctx, due); number++ {
 		l.record(&l.delays, due)
 		requests.Go(func() { s.send(ctx, number) })
+		due = due.Add(seconds(s.spacing(random) / s.perSecond))
 	}
 }
 
@@ -173,10 +175,9 @@ func (l *load) run(ctx context.Context) (result, error) {
 	l.end = l.begin.Add(l.duration)
 	l.announce("warming up")
 	var requests sync.WaitGroup
-	phases := rand.New(rand.NewPCG(1, 1)) // every store gets the same schedule
-	for _, s := range l.streams() {
-		phase := phases.Float64()
-		requests.Go(func() { l.pace(ctx, s, phase, &requests) })
+	for i, s := range l.streams() {
+		random := rand.New(rand.NewPCG(1, uint64(i))) // every store gets the same schedule
+		requests.Go(func() { l.pace(ctx, s, random, &requests) })
 	}
 	if !sleepUntil(ctx, l.begin) {
 		requests.Wait()
@@ -195,7 +196,8 @@ func (l *load) result(before, after usage, stopped error) result {
 	elapsed := after.at.Sub(before.at).Seconds()
 	r := result{Nodes: l.nodes, Seconds: elapsed, Errors: l.errors, FirstError: l.firstError,
 		Writes: len(l.writes), WritesPerSecond: float64(len(l.writes)) / elapsed,
-		Write: l.writes.summary(), Get: l.gets.summary(), ConsistentRead: l.lists.summary(), GeneratorDelay: l.delays.summary(),
+		Write: l.writes.summary(), Get: l.gets.summary(), ConsistentList: l.lists.summary(),
+		PodGet: l.podGets.summary(), ConsistentRead: l.scatteredLists.summary(), GeneratorDelay: l.delays.summary(),
 		GeneratorCPU: (after.generator - before.generator).Seconds() / elapsed,
 		APIServerCPU: (after.servers - before.servers).Seconds() / elapsed}
 	if stopped != nil {

@@ -11,11 +11,12 @@ import (
 )
 
 const (
-	namespace = "/api/v1/namespaces/default/"
-	pods      = namespace + "pods"
-	events    = namespace + "events"
-	nodes     = "/api/v1/nodes"
-	leases    = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+	namespace  = "/api/v1/namespaces/default/"
+	pods       = namespace + "pods"
+	controlled = namespace + "podtemplates" // the quiet resource that the controller reads
+	events     = namespace + "events"
+	nodes      = "/api/v1/nodes"
+	leases     = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
 	// The one object of each quiet resource. Pods need a service account of this name.
 	quietName = "default"
@@ -24,7 +25,9 @@ const (
 	protobuf = "application/vnd.kubernetes.protobuf"
 )
 
-// The resources that are read but never change, with the fields that their object needs.
+const podSpec = `"spec":{"containers":[{"name":"main","image":"pause"}]}`
+
+// The other resources that are read but never change, with the fields that their object needs.
 var quiet = []struct{ path, fields string }{
 	{namespace + "configmaps", `,"data":{"key":"value"}`},
 	{namespace + "secrets", `,"stringData":{"key":"value"}`},
@@ -58,13 +61,16 @@ func patchStatus(path string) apiserver.Request {
 		Body: fmt.Sprintf(`{"status":{"conditions":[{"type":"Ready","status":"True","message":%q}]}}`, timestamp())}
 }
 
+func createQuietObject(path, fields string) apiserver.Request {
+	return post(path, fmt.Sprintf(`{"metadata":{"name":%q}%s}`, quietName, fields))
+}
+
 func createNode(name string) apiserver.Request {
 	return post(nodes, fmt.Sprintf(`{"metadata":{"name":%q,"annotations":{"padding":%q}}}`, name, padding(9700)))
 }
 
 func createPod(name string) apiserver.Request {
-	return post(pods, fmt.Sprintf(`{"metadata":{"name":%q,"annotations":{"padding":%q}},"spec":{"containers":[{"name":"main","image":"pause"}]}}`,
-		name, padding(8800)))
+	return post(pods, fmt.Sprintf(`{"metadata":{"name":%q,"annotations":{"padding":%q}},%s}`, name, padding(8800), podSpec))
 }
 
 func bindPod(name, node string) apiserver.Request {

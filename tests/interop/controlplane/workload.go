@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"net/http"
 	"sync"
 	"time"
@@ -18,6 +19,7 @@ const (
 	statusSeconds     = 300
 	controllers       = 2
 	controllerSeconds = 2
+	controllerReads   = 20 // per second
 	conflictOneIn     = 100
 	statusPatches     = 5
 	podWrites         = statusPatches + 4
@@ -26,27 +28,33 @@ const (
 	// Per node and second.
 	podRate  = 0.02
 	listRate = 0.01
-	getRate  = 0.01
 
 	setUpWorkers = 12
 )
 
-// A stream is requests of one kind, evenly paced.
+// A spacing returns the time until a stream's next request, in mean intervals.
+type spacing func(*rand.Rand) float64
+
+func even(*rand.Rand) float64      { return 1 }
+func poisson(r *rand.Rand) float64 { return r.ExpFloat64() }
+
+// A stream is requests of one kind.
 type stream struct {
 	perSecond float64
+	spacing   spacing
 	send      func(ctx context.Context, number int)
 }
 
 func (l *load) streams() []stream {
 	size := float64(l.nodes)
 	return []stream{
-		{size / leaseSeconds, func(ctx context.Context, n int) { l.renew(ctx, n%l.nodes, n%conflictOneIn == conflictOneIn-1) }},
-		{float64(controllers) / controllerSeconds, func(ctx context.Context, n int) { l.renew(ctx, l.nodes+n%controllers, false) }},
-		{size / statusSeconds, l.reportNodeStatus},
-		{size * podRate, l.runPod},
-		{size * podRate * eventsPerPod, func(ctx context.Context, n int) { l.send(ctx, &l.writes, n, createEvent(n)) }},
-		{size * listRate, l.list},
-		{size * getRate, l.getQuietObject},
+		{size / leaseSeconds, even, func(ctx context.Context, n int) { l.renew(ctx, n%l.nodes, n%conflictOneIn == conflictOneIn-1) }},
+		{float64(controllers) / controllerSeconds, even, func(ctx context.Context, n int) { l.renew(ctx, l.nodes+n%controllers, false) }},
+		{size / statusSeconds, even, l.reportNodeStatus},
+		{size * podRate, even, l.runPod},
+		{size * podRate * eventsPerPod, even, func(ctx context.Context, n int) { l.send(ctx, &l.writes, n, createEvent(n)) }},
+		{size * listRate, even, l.list},
+		{controllerReads, poisson, l.readAsController},
 	}
 }
 
@@ -103,7 +111,7 @@ func (l *load) runPod(ctx context.Context, number int) {
 		return
 	}
 	for range statusPatches {
-		if !pause() || !l.send(ctx, &l.gets, number, get(pods+"/"+name)) || !write(patchStatus(pods+"/"+name)) {
+		if !pause() || !l.send(ctx, &l.podGets, number, get(pods+"/"+name)) || !write(patchStatus(pods+"/"+name)) {
 			return
 		}
 	}
@@ -119,17 +127,22 @@ func (l *load) list(ctx context.Context, number int) {
 	for _, resource := range quiet {
 		paths = append(paths, resource.path)
 	}
-	l.send(ctx, &l.lists, number, get(paths[number/apiServers%len(paths)]+"?limit=1"))
+	l.send(ctx, &l.scatteredLists, number, get(paths[number/apiServers%len(paths)]+"?limit=1"))
 }
 
-func (l *load) getQuietObject(ctx context.Context, number int) {
-	l.send(ctx, &l.gets, number, get(quiet[number/apiServers%len(quiet)].path+"/"+quietName))
+// readAsController reads one resource through one API server, often enough to meet its limit on progress requests.
+func (l *load) readAsController(ctx context.Context, number int) {
+	if number%2 == 0 {
+		l.send(ctx, &l.gets, 0, get(controlled+"/"+quietName))
+		return
+	}
+	l.send(ctx, &l.lists, 0, get(controlled))
 }
 
 func (l *load) createObjects(ctx context.Context) error {
-	var requests []apiserver.Request
+	requests := []apiserver.Request{createQuietObject(controlled, `,"template":{`+podSpec+`}`)}
 	for _, resource := range quiet {
-		requests = append(requests, post(resource.path, fmt.Sprintf(`{"metadata":{"name":%q}%s}`, quietName, resource.fields)))
+		requests = append(requests, createQuietObject(resource.path, resource.fields))
 	}
 	for i := range l.leases {
 		name := nodeName(i)
