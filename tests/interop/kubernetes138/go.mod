@@ -4,8 +4,6 @@ go 1.27.0
 
 toolchain go1.27.5
 
-require k8s.io/kubernetes v1.38.0-rc.0
-
 require (
 	cel.dev/cel-go v0.33.4 // indirect
 	cel.dev/expr v0.25.3 // indirect
@@ -29,6 +27,7 @@ require (
 	github.com/go-jose/go-jose/v4 v4.1.9 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
+	github.com/go-logr/zapr v1.3.0 // indirect
 	github.com/go-openapi/jsonpointer v1.0.2 // indirect
 	github.com/go-openapi/jsonreference v1.0.2 // indirect
 	github.com/go-openapi/swag/conv v0.29.2 // indirect
@@ -120,6 +119,7 @@ require (
 	k8s.io/kube-scheduler v0.0.0 // indirect
 	k8s.io/kubectl v0.0.0 // indirect
 	k8s.io/kubelet v0.38.0 // indirect
+	k8s.io/kubernetes v1.38.0-rc.0 // indirect
 	k8s.io/metrics v0.38.0 // indirect
 	k8s.io/mount-utils v0.0.0 // indirect
 	k8s.io/pod-security-admission v0.0.0 // indirect
@@ -131,6 +131,12 @@ require (
 	sigs.k8s.io/structured-merge-diff/v7 v7.0.1 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
+
+// A tool line keeps everything beneath it pinned, although no code here imports it.
+tool k8s.io/kubernetes/cmd/kube-apiserver
+
+// Kubernetes' storage tests embed etcd. With this module, they start any server as a process.
+replace go.etcd.io/etcd/server/v3 => ./etcdserver
 
 // Kubernetes finds these modules in directories of its repository. Outside of it, they need a version.
 replace (
