@@ -37,9 +37,9 @@ func (m *matrixOptions) register() {
 	flag.StringVar(&m.results, "results", "build/fault-matrix", "directory for the rounds and server logs; a run replaces only the cells that it selects")
 	flag.BoolVar(&m.add, "add", false, "add to the stored rounds of the selected cells, instead of replacing them")
 	flag.IntVar(&m.parallel, "parallel", 9, "cells that run at the same time; a cell that needs much CPU counts as several")
-	flag.StringVar(&m.apiserver, "apiserver", "", "path of a kube-apiserver to use as the client, for the disk faults and the crash")
+	flag.StringVar(&m.apiserver, "apiserver", "", "path of kube-apiserver 1.38; runs the Kubernetes matrix, whose cells are named FAULT/WAY/{leader,follower,all}/{up,down}")
 	flag.StringVar(&m.drivers, "drivers", "", "directory of the built drivers; runs the client matrix, whose cells are named FAULT/WAY/ROUNDTRIP/{leader,follower}/CLIENT")
-	flag.BoolVar(&m.product, "product", false, "with -drivers, select from all combinations instead of those that cover every pair of values")
+	flag.BoolVar(&m.product, "product", false, "with -drivers or -apiserver, select from all combinations instead of a covering set")
 	flag.BoolVar(&m.isolated, "isolated", false, "internal: the process is already in its own namespaces")
 }
 
@@ -49,6 +49,7 @@ type cell struct {
 	target string
 	down   bool
 	access *access // only in the client matrix
+	way    *way    // only in the Kubernetes matrix
 }
 
 var targets = []string{"leader", "follower", "all"}
@@ -57,10 +58,18 @@ func (c cell) String() string {
 	if c.access != nil {
 		return fmt.Sprintf("%s/%s/%dms/%s", c.fault.name, c.access.way.name, c.access.roundTrip.Milliseconds(), c.target)
 	}
-	if c.down {
-		return c.fault.name + "/" + c.target + "/down"
+	name := c.fault.name
+	if c.way != nil {
+		name += "/" + c.way.name
 	}
-	return c.fault.name + "/" + c.target + "/up"
+	return name + "/" + c.target + "/" + c.state()
+}
+
+func (c cell) state() string {
+	if c.down {
+		return "down"
+	}
+	return "up"
 }
 
 func allCells() []cell {
@@ -106,15 +115,14 @@ func selectCells(o *options) (cells []cell, directory string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	cells = slices.DeleteFunc(allCells(), func(c cell) bool {
-		return !pattern.MatchString(c.String()) || (o.matrix.apiserver != "" && !c.fault.kubernetes)
-	})
+	cells = slices.DeleteFunc(allCells(), func(c cell) bool { return !pattern.MatchString(c.String()) })
 	example := allCells()[0].String()
 	switch {
 	case o.matrix.apiserver != "" && o.matrix.drivers != "":
 		return nil, "", errors.New("-apiserver and -drivers select different matrices; give only one")
 	case o.matrix.apiserver != "":
-		directory = "kubernetes"
+		cells, directory = kubernetesCells(pattern, o.matrix.product), "kubernetes"
+		example = "crash/haproxy/leader/up, and some need -product"
 	case o.matrix.drivers != "":
 		cells, directory = clientCells(pattern, o.matrix.product), "clients"
 		example = "crash/haproxy/20ms/follower/jetcd, and some need -product"
@@ -145,7 +153,7 @@ func runMatrix(ctx context.Context, o *options) (worse int, err error) {
 	if o.rounds > 0 {
 		err = m.run(ctx, cells)
 	}
-	worse, missing := m.store.report(os.Stdout, cells, o.matrix.apiserver != "")
+	worse, missing := m.store.report(os.Stdout, cells)
 	if missing > 0 {
 		err = errors.Join(err, fmt.Errorf("%d cells have no results", missing))
 	}
@@ -161,6 +169,46 @@ func (m *matrix) prepareNamespaces() (err error) {
 	return err
 }
 
+// A job is one round of cells whose faults start together, when all of their clusters and clients are ready.
+type job struct {
+	cells  []cell
+	rounds []int // the number of each cell's round
+	weight int
+}
+
+func (m *matrix) plan(cells []cell) (jobs []job) {
+	size := 1
+	if m.matrix.apiserver != "" {
+		size = max(1, m.matrix.parallel/apiserverWeight)
+	}
+	for round := range m.rounds {
+		for batch := range slices.Chunk(cells, size) {
+			j := job{cells: batch, weight: max(1, batch[0].fault.weight)}
+			if m.matrix.apiserver != "" { // the start of another kube-apiserver would decide the latencies
+				j.weight = m.matrix.parallel
+			} else if batch[0].access != nil {
+				j.weight = librariesWeight
+			}
+			j.weight = min(j.weight, m.matrix.parallel)
+			for _, c := range batch {
+				j.rounds = append(j.rounds, len(m.store.rounds[c.resultNames()[0]])+round+1)
+			}
+			jobs = append(jobs, j)
+		}
+	}
+	// The cells that need much CPU run last, where they cannot disturb the others.
+	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a.weight, b.weight) })
+	return jobs
+}
+
+// sides returns the programs of each cluster of a round.
+func (m *matrix) sides() [][]string {
+	if m.alone() {
+		return [][]string{m.programs}
+	}
+	return [][]string{m.programs, m.beside}
+}
+
 func (m *matrix) run(ctx context.Context, cells []cell) error {
 	if len(m.programs) != 3 || (len(m.beside) != 3 && !m.alone()) || m.matrix.parallel < 1 {
 		return errors.New("-matrix needs three members each in -programs and -beside, and a positive -parallel")
@@ -169,31 +217,13 @@ func (m *matrix) run(ctx context.Context, cells []cell) error {
 		return err
 	}
 	defer m.names.Close()
-	if m.matrix.drivers == "" { // the client matrix also forwards packets, which must not wait for a thread
+	if m.matrix.drivers == "" && m.matrix.apiserver == "" { // those forward packets or measure latency, and must not wait for a thread
 		runtime.GOMAXPROCS(1) // the clients mostly sleep, and waking a second thread for each request costs more than it gains
 	}
 	if !m.matrix.add {
 		m.store.forget(cells)
 	}
-	type job struct {
-		cell
-		round, weight int
-	}
-	var jobs []job
-	for round := range m.rounds {
-		for _, c := range cells {
-			weight := max(1, c.fault.weight)
-			if m.matrix.apiserver != "" {
-				weight = apiserverWeight
-			} else if c.access != nil {
-				weight = librariesWeight
-			}
-			jobs = append(jobs, job{c, len(m.store.rounds[c.resultNames()[0]]) + round + 1, min(weight, m.matrix.parallel)})
-		}
-	}
-	// The cells that need much CPU run last, where they cannot disturb the others.
-	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a.weight, b.weight) })
-
+	jobs := m.plan(cells)
 	slots := make(chan struct{}, m.matrix.parallel)
 	var running sync.WaitGroup
 	var done, failed atomic.Int64
@@ -206,16 +236,23 @@ func (m *matrix) run(ctx context.Context, cells []cell) error {
 			break
 		}
 		running.Go(func() {
-			r, err := m.runRound(ctx, j.cell, j.round)
-			if err == nil {
-				err = m.store.add(j.cell, r)
+			var ready, finished sync.WaitGroup
+			ready.Add(len(j.cells) * len(m.sides()))
+			for i, c := range j.cells {
+				finished.Go(func() {
+					r, err := m.runRound(ctx, c, j.rounds[i], &ready)
+					if err == nil {
+						err = m.store.add(c, r)
+					}
+					outcome := m.store.describe(c, r)
+					if err != nil {
+						failed.Add(1)
+						outcome = "FAILED: " + err.Error()
+					}
+					fmt.Fprintf(os.Stderr, "[%d/%d, %s] %s: %s\n", done.Add(1), m.rounds*len(cells), time.Since(start).Round(time.Second), c, outcome)
+				})
 			}
-			outcome := m.store.describe(j.cell, r)
-			if err != nil {
-				failed.Add(1)
-				outcome = "FAILED: " + err.Error()
-			}
-			fmt.Fprintf(os.Stderr, "[%d/%d, %s] %s: %s\n", done.Add(1), len(jobs), time.Since(start).Round(time.Second), j.cell, outcome)
+			finished.Wait()
 			for range j.weight {
 				<-slots
 			}
@@ -230,16 +267,11 @@ func (m *matrix) run(ctx context.Context, cells []cell) error {
 }
 
 // runRound injects the fault into both clusters at the same time, so that both see the same load on the machine.
-func (m *matrix) runRound(ctx context.Context, c cell, number int) (round, error) {
+func (m *matrix) runRound(ctx context.Context, c cell, number int, ready *sync.WaitGroup) (round, error) {
 	var scores [2]score
 	var errs [2]error
-	var ready, finished sync.WaitGroup
-	sides := [][]string{m.programs, m.beside}
-	if m.alone() {
-		sides = sides[:1]
-	}
-	ready.Add(len(sides))
-	for side, programs := range sides {
+	var finished sync.WaitGroup
+	for side, programs := range m.sides() {
 		finished.Go(func() {
 			logs := filepath.Join(m.matrix.results, "logs", strings.ReplaceAll(c.String(), "/", "_"), fmt.Sprintf("%d-%s", number, sideNames[side]))
 			t := &trial{matrix: m, cell: c, logs: logs}

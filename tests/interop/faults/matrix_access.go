@@ -38,7 +38,7 @@ var (
 
 	// Each lasts long enough for a lease to expire after the fault has taken effect.
 	clientFaults = []*fault{
-		{name: "none", inject: func(*trial, context.Context) error { return nil }, duration: 10 * time.Second},
+		noFault,
 		{name: "crash", inject: onTargets(crash)},
 		{name: "rolling-restart", inject: restartInTurn, duration: 30 * time.Second},
 		{name: "disk-full", prepare: mount((*cluster.Node).MountTmpfs), inject: fillUntilNoticed, duration: 20 * time.Second},

@@ -27,7 +27,7 @@ func (r *results) figures(m measure, v comparison) string {
 // describe returns the progress message for a round.
 func (r *results) describe(c cell, result round) (message string) {
 	if c.access == nil {
-		return result.String()
+		return result.summary(c.measures())
 	}
 	for _, l := range c.access.libraries {
 		var parts []string

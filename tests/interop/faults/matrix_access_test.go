@@ -80,7 +80,7 @@ func TestClientReportFailsOnlyTheLibraryThatIsBehind(t *testing.T) {
 			}
 		}
 		var out strings.Builder
-		worse, missing := store.report(&out, cells, false)
+		worse, missing := store.report(&out, cells)
 		if worse != 1 || missing != 3 || !strings.Contains(out.String(), "WORSE none/endpoints/0ms/follower/json: "+c.finding) {
 			t.Errorf("got %d worse and %d missing, want 1 and 3, and %q in:\n%s", worse, missing, c.finding, &out)
 		}

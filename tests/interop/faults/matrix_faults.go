@@ -42,8 +42,9 @@ const (
 	restartDuration = 25 * time.Second // a request that is held after the restart times out before the fault ends
 )
 
-// The client matrix has these faults too.
+// Several matrices have these faults.
 var (
+	noFault        = &fault{name: "none", inject: func(*trial, context.Context) error { return nil }, duration: 10 * time.Second}
 	fullRestart    = &fault{name: "disk-full-restart", prepare: mount((*cluster.Node).MountTmpfs), inject: thenRestart(fillUntilNoticed), duration: restartDuration, weight: 2, refusal: true}
 	hungRestart    = &fault{name: "disk-hung-restart", prepare: interceptSyncs, inject: thenRestart(breakSyncs(time.Hour, 0)), duration: restartDuration}
 	deletedRestart = &fault{name: "directory-deleted-restart", inject: thenRestart(onTargets(deleteData)), duration: restartDuration, refusal: true}
@@ -61,7 +62,7 @@ var faults = []*fault{
 	{name: "directory-deleted", inject: onTargets(deleteData), kubernetes: true, duration: 32 * time.Second, refusal: true},
 	fullRestart, hungRestart, deletedRestart,
 	{name: "crash", inject: onTargets(crash), kubernetes: true},
-	{name: "pause", inject: onTargets(pause)},
+	{name: "pause", inject: onTargets(pause), kubernetes: true},
 	{name: "cpu-starved", inject: starve},
 	{name: "few-descriptors", inject: onTargets(exhaustDescriptors)},
 	{name: "memory-cap", seed: seedLargeValues, inject: capMemory, duration: heavyDuration, weight: heavy},

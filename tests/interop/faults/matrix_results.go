@@ -78,14 +78,21 @@ func (r *results) add(c cell, result round) error {
 // refuses is whether kedge stops on purpose in this cell.
 func (c cell) refuses() bool { return c.fault.refusal && (c.down || c.target == "all") }
 
-// report prints the Markdown table, and then each measure in which kedge is worse. It counts the cells that are worse, and those without rounds.
-func (r *results) report(out io.Writer, cells []cell, kubernetes bool) (worse, missing int) {
-	if cells[0].access != nil {
-		return r.reportClients(out, cells)
+func (c cell) measures() []measure {
+	if c.way != nil {
+		return kubernetesMeasures
 	}
-	if kubernetes {
-		r.table(out, cells, measures[:1])
-	} else {
+	return measures
+}
+
+// report prints the Markdown table, and then each measure in which kedge is worse. It counts the cells that are worse, and those without rounds.
+func (r *results) report(out io.Writer, cells []cell) (worse, missing int) {
+	switch {
+	case cells[0].access != nil:
+		return r.reportClients(out, cells)
+	case cells[0].way != nil:
+		r.kubernetesTable(out, cells)
+	default:
 		r.table(out, cells, measures[:3])
 	}
 	fmt.Fprintln(out)
@@ -97,12 +104,19 @@ func (r *results) report(out io.Writer, cells []cell, kubernetes bool) (worse, m
 			continue
 		}
 		var behind []string
-		for _, m := range measures {
+		for _, m := range c.measures() {
 			if v := m.compare(rounds); v.worse {
 				behind = append(behind, m.finding(v))
 			}
 		}
+		var wrong []string // neither the spread nor a refusal excuses these
+		for _, result := range rounds {
+			wrong = append(wrong, result.Kedge.Wrong...)
+		}
 		switch {
+		case wrong != nil:
+			worse++
+			fmt.Fprintf(out, "WORSE %s: %s\n", c, strings.Join(append(wrong, behind...), ", "))
 		case behind == nil:
 		case c.refuses():
 			refusals++

@@ -20,7 +20,13 @@ type score struct {
 	Lists   float64  `json:"lists,omitempty"`   // percent of the lists that succeeded
 	Lease   float64  `json:"lease,omitempty"`   // 100 if the lease was kept
 	Skipped float64  `json:"skipped,omitempty"` // events that the watch left out
-	Wrong   []string `json:"wrong,omitempty"`   // lost writes and stale lists
+	Wrong   []string `json:"wrong,omitempty"`   // lost writes and stale reads
+
+	// Only in the Kubernetes matrix, where Success covers the creates.
+	Gets      float64 `json:"gets,omitempty"`       // percent of the GETs that succeeded
+	GetMedian float64 `json:"get_median,omitempty"` // in milliseconds
+	GetP99    float64 `json:"get_p99,omitempty"`    // in milliseconds
+	Stale     float64 `json:"stale,omitempty"`      // GETs that missed an acknowledged write
 
 	libraries map[*library]score // instead of the figures, if several libraries shared the cluster
 	invalid   error              // why the figures mean nothing
@@ -34,7 +40,7 @@ type round struct {
 
 func (r round) of(l *library) round { return round{r.Kedge.libraries[l], r.Etcd.libraries[l]} }
 
-func (r round) String() string {
+func (r round) summary(measures []measure) string {
 	var parts []string
 	for _, m := range measures {
 		if kedge, etcd := m.of(r.Kedge), m.of(r.Etcd); kedge != 0 || etcd != 0 || m.name == "success" {
@@ -67,7 +73,7 @@ var measures = []measure{
 }
 
 func (m measure) format(value float64) string {
-	if m.unit == "s" {
+	if m.unit == "s" || (m.unit == "ms" && value < 10) {
 		return fmt.Sprintf("%.1f", value)
 	}
 	return fmt.Sprintf("%.0f", value)

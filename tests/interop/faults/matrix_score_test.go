@@ -69,7 +69,7 @@ func TestReportCountsStoredRoundsAndExcusesOnlyRefusals(t *testing.T) {
 		}
 	}
 	var out strings.Builder
-	worse, missing := open().report(&out, allCells(), false)
+	worse, missing := open().report(&out, allCells())
 	if want := len(allCells()) - len(stored); worse != 2 || missing != want {
 		t.Errorf("got %d worse and %d missing, want 2 and %d", worse, missing, want)
 	}

@@ -84,7 +84,7 @@ func (t *trial) start(ctx context.Context, programs []string) (err error) {
 		t.down = t.cluster.Follower(leader)
 		t.down.Kill()
 	}
-	if t.matrix.matrix.apiserver != "" {
+	if t.cell.way != nil {
 		return t.startAPIServer(ctx)
 	}
 	if t.cell.access != nil {
@@ -140,7 +140,7 @@ func (t *trial) measure(ctx context.Context) (score, error) {
 	}
 	var s score
 	var err error
-	if t.matrix.matrix.apiserver == "" {
+	if t.cell.way == nil {
 		var load sync.WaitGroup
 		load.Go(func() { s = t.client.run(ctx, duration+recoveryTime) })
 		sleep(ctx, duration)

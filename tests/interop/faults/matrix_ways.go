@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
+	"kedge/tests/interop/cluster"
 	"kedge/tests/interop/member"
 )
 
@@ -14,14 +16,23 @@ import (
 type way struct {
 	name string
 	// command returns the program that listens on the address and forwards to the members. It is nil if there is none.
-	command func(a *application, address string, members []string) ([]string, error)
+	command func(b balancer) ([]string, error)
 	tcp     bool // it forwards whole connections, and the first one to the first member
+}
+
+// A balancer is the program that a way puts in front of the members.
+type balancer struct {
+	store   string // the members' program, which also has the gateway and the gRPC proxy
+	files   string // the start of the names of its files
+	address string
+	members []string
 }
 
 var (
 	allEndpoints = &way{name: "endpoints"}
 	grpcProxy    = &way{name: "grpc-proxy", command: proxyCommand}
-	ways         = []*way{allEndpoints, {"haproxy", haproxyCommand, true}, {"gateway", gatewayCommand, true}, grpcProxy}
+	haproxy      = &way{"haproxy", haproxyCommand, true}
+	ways         = []*way{allEndpoints, haproxy, {"gateway", gatewayCommand, true}, grpcProxy}
 )
 
 // As with a Kubernetes Service, a failed check keeps new connections from a member, and does not close the existing ones.
@@ -38,54 +49,60 @@ listen members
   option httpchk GET /readyz
 `
 
-func haproxyCommand(a *application, address string, members []string) ([]string, error) {
-	config, file := fmt.Sprintf(haproxyConfig, address), a.file("-haproxy.cfg")
-	for _, endpoint := range members {
+func haproxyCommand(b balancer) ([]string, error) {
+	config, file := fmt.Sprintf(haproxyConfig, b.address), b.files+".cfg"
+	for _, endpoint := range b.members {
 		config += fmt.Sprintf("  server %s %s check\n", endpoint, endpoint)
 	}
 	return []string{"haproxy", "-db", "-f", file}, os.WriteFile(file, []byte(config), 0o644)
 }
 
-func subcommand(a *application, name, address string, members []string) []string {
-	return []string{strings.Fields(a.trial.targets[0].Program)[0], name, "start", "--listen-addr=" + address, "--endpoints=" + strings.Join(members, ",")}
+func (b balancer) subcommand(name string) []string {
+	return []string{b.store, name, "start", "--listen-addr=" + b.address, "--endpoints=" + strings.Join(b.members, ",")}
 }
 
-func gatewayCommand(a *application, address string, members []string) ([]string, error) {
-	return subcommand(a, "gateway", address, members), nil
+func gatewayCommand(b balancer) ([]string, error) { return b.subcommand("gateway"), nil }
+
+func proxyCommand(b balancer) ([]string, error) {
+	return append(b.subcommand("grpc-proxy"), "--advertise-client-url="+b.address), nil
 }
 
-func proxyCommand(a *application, address string, members []string) ([]string, error) {
-	return append(subcommand(a, "grpc-proxy", address, members), "--advertise-client-url="+address), nil
-}
-
-// openWay returns the application's endpoints. Each application has its own balancer, so that the others do not decide where it lands.
-func (a *application) openWay(ctx context.Context) ([]string, error) {
-	members := []string{a.trial.targets[0].Client}
-	for _, n := range a.trial.others() {
-		members = append(members, n.Client)
+// open returns a client's endpoints. The caller closes the process unless it is nil, also after an error.
+func (w *way) open(ctx context.Context, launcher *cluster.Launcher, files string, nodes []*cluster.Node) ([]string, *member.Process, error) {
+	b := balancer{store: strings.Fields(nodes[0].Program)[0], files: files + "-" + w.name}
+	for _, n := range nodes {
+		b.members = append(b.members, n.Client)
 	}
-	w := a.trial.cell.access.way
 	if w.command == nil {
-		return members, nil
+		return b.members, nil, nil
 	}
 	port, err := member.FreePort()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	address, log := fmt.Sprint("127.0.0.1:", port), a.file("-"+w.name+".log")
-	command, err := w.command(a, address, members)
+	b.address = fmt.Sprint("127.0.0.1:", port)
+	command, err := w.command(b)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if a.balancer, err = a.launcher.Start(log, command); err != nil {
-		return nil, err
+	log := b.files + ".log"
+	process, err := launcher.Start(log, command)
+	if err != nil {
+		return nil, nil, err
 	}
 	for !listens(port) {
-		if a.balancer.Gone() != "" || !sleep(ctx, 50*time.Millisecond) {
-			return nil, fmt.Errorf("%s does not listen: %s", w.name, member.LastWords(log))
+		if process.Gone() != "" || !sleep(ctx, 50*time.Millisecond) {
+			return nil, process, fmt.Errorf("%s does not listen: %s", w.name, member.LastWords(log))
 		}
 	}
-	return []string{address}, nil
+	return []string{b.address}, process, nil
+}
+
+// openWay returns the application's endpoints. Each application has its own balancer, so that the others do not decide where it lands.
+func (a *application) openWay(ctx context.Context) (endpoints []string, err error) {
+	t := a.trial
+	endpoints, a.balancer, err = t.cell.access.way.open(ctx, a.launcher, a.file(""), slices.Concat(t.targets, t.others()))
+	return endpoints, err
 }
 
 // listens does not connect, because that would advance a balancer to its next member.
