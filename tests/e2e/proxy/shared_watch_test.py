@@ -150,6 +150,29 @@ def test_a_client_is_told_the_same(member, proxy):
     check_equal("progress", through[2], direct[2])
 
 
+def test_prompt_notifications_arrive_and_never_overtake_events(member, proxy, stubs):
+    """Two API servers share a watch. Each of their GETs waits for a notification, and trusts that no event is missing before it."""
+    request = {"key": b"watched", "progress_notify": True}
+    clients = [Watching(proxy, request).created() for _ in range(2)]
+    written = []
+
+    def notified():
+        written.append(stubs.kv.Put(pb.PutRequest(key=b"watched"), timeout=60).header.revision)
+        clients[0].progress()
+        stubs.kv.Put(pb.PutRequest(key=b"other"), timeout=60)
+        stubs.kv.Range(pb.RangeRequest(key=b"other"), timeout=60)
+        return all(sum(a.watch_id == 0 and not a.events and not a.created for a in list(c.answers)) >= 5 for c in clients)
+
+    wait_for("notifications that answer no request", notified, 60)
+    check_equal("watches at the member", at_the_member(member), 1)
+    for client in clients:
+        seen = []
+        for answer in list(client.answers):
+            seen += [event.kv.mod_revision for event in answer.events]
+            if not answer.events:
+                check_equal("events before a notification", seen, [r for r in written if r <= answer.header.revision])
+
+
 @pytest.mark.quick
 def test_the_fragments_of_a_response_stay_together(member, proxy):
     """Go's client drops a response of another watch that arrives between two fragments."""
