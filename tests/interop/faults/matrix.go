@@ -177,12 +177,12 @@ type job struct {
 }
 
 func (m *matrix) plan(cells []cell) (jobs []job) {
-	size := 1
+	batches := slices.Collect(slices.Chunk(cells, 1))
 	if m.matrix.apiserver != "" {
-		size = max(1, m.matrix.parallel/apiserverWeight)
+		batches = kubernetesBatches(cells, max(1, m.matrix.parallel/apiserverWeight))
 	}
 	for round := range m.rounds {
-		for batch := range slices.Chunk(cells, size) {
+		for _, batch := range batches {
 			j := job{cells: batch, weight: max(1, batch[0].fault.weight)}
 			if m.matrix.apiserver != "" { // the start of another kube-apiserver would decide the latencies
 				j.weight = m.matrix.parallel

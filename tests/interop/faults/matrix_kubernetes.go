@@ -20,7 +20,7 @@ import (
 
 const (
 	// A create moves the revision between any two GETs of a quiet resource, so each of them waits for a progress notification.
-	createInterval = 40 * time.Millisecond
+	createInterval = 60 * time.Millisecond
 	// kube-apiserver requests a resource's progress at most every 100 ms, which delays only a GET that closely follows another.
 	getsPerResource    = 8
 	writtenGetInterval = 200 * time.Millisecond

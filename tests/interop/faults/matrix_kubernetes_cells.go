@@ -10,8 +10,8 @@ import (
 	"kedge/tests/interop/cluster"
 )
 
-// apiserverWeight is high because kube-apiserver needs seconds of CPU to start.
-const apiserverWeight = 3
+// apiserverWeight is high because kube-apiserver needs milliseconds of CPU for each request.
+const apiserverWeight = 4
 
 // The gateway runs only with -product, because it spreads kube-apiserver's connections as HAProxy does.
 var kubernetesWays = []*way{allEndpoints, haproxy, grpcProxy}
@@ -64,6 +64,14 @@ func coveringCells(f *fault, index int) (cells []cell) {
 		cells = append(cells, c)
 	}
 	return cells
+}
+
+// kubernetesBatches groups the cells that run together. A fault-free cell runs alone, because its latencies are only milliseconds.
+func kubernetesBatches(cells []cell, size int) (batches [][]cell) {
+	for len(cells) > 0 && cells[0].fault == noFault {
+		batches, cells = append(batches, cells[:1]), cells[1:]
+	}
+	return slices.AppendSeq(batches, slices.Chunk(cells, size))
 }
 
 // kubernetesTable has a row for each cell.
