@@ -31,6 +31,15 @@ static uint64_t now_ms(const struct http2 *h)
     return loop_now_ms(h->server->loop);
 }
 
+void http2_release_ping(struct http2 *h, size_t queued_bytes)
+{
+    if (bandwidth_ping_release(&h->bandwidth_ping, queued_bytes)) {
+        /* This fails only during a flood, and the next ping of that closes the connection. */
+        nghttp2_submit_ping(h->session, NGHTTP2_FLAG_ACK, bandwidth_ping_payload);
+        http2_flush(h);
+    }
+}
+
 /* --- timers: keepalive, stalled responses, draining --------------------------------------------------------------- */
 
 /* The interval between checks for stalled responses. */
@@ -44,7 +53,7 @@ static void set_timer(struct http2 *h)
     const struct server_options *o = &h->server->options;
     uint64_t at = h->ping_deadline_ms != 0 ? h->ping_deadline_ms : h->last_read_ms + o->keepalive_interval_ms;
     uint64_t check = now_ms(h) + (h->draining ? DRAIN_MS : check_ms(h));
-    if ((h->answering > 0 || h->streaming || h->draining) && check < at) {
+    if ((h->answering > 0 || h->streaming || h->draining || h->bandwidth_ping.held) && check < at) {
         at = check;
     }
     loop_timer_set(h->server->loop, &h->timer, at);
@@ -66,6 +75,7 @@ static void on_timer(struct loop_timer *timer)
     const struct server_options *o = &h->server->options;
     uint64_t now = now_ms(h);
     stalled_check(h);
+    http2_release_ping(h, SIZE_MAX);
     if (h->draining) {
         final_goaway(h);
     }
@@ -81,8 +91,8 @@ static void on_timer(struct loop_timer *timer)
     set_timer(h);
 }
 
-/* Counts a strike if the client pings too soon after its last ping (grpc.md, "Keepalive"). nghttp2 sends the ack. */
-static void client_ping(struct http2 *h)
+/* Counts a strike if the client pings too soon after its last ping (grpc.md, "Keepalive"). */
+static void count_ping(struct http2 *h)
 {
     uint64_t now = now_ms(h);
     uint64_t since = h->pinged ? now - h->last_ping_ms : UINT64_MAX;
@@ -101,6 +111,15 @@ static void client_ping(struct http2 *h)
     nghttp2_submit_goaway(h->session, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(h->session),
                           NGHTTP2_ENHANCE_YOUR_CALM, (const uint8_t *)debug, sizeof debug - 1);
     connection_close_when_drained(h->connection);
+}
+
+/* Returns an error if too many acks are queued, because the client floods the connection. */
+static int acknowledge_ping(struct http2 *h, const uint8_t *data)
+{
+    if (bandwidth_ping_matches(data) && bandwidth_ping_hold(&h->bandwidth_ping, now_ms(h))) {
+        return 0;
+    }
+    return nghttp2_submit_ping(h->session, NGHTTP2_FLAG_ACK, data) == 0 ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
 static void ping_answered(struct http2 *h, const uint8_t *data)
@@ -206,10 +225,11 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         break;
     case NGHTTP2_PING:
         if ((frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) {
-            client_ping(h);
-        } else {
-            ping_answered(h, frame->ping.opaque_data);
+            int error = acknowledge_ping(h, frame->ping.opaque_data);
+            count_ping(h);
+            return error;
         }
+        ping_answered(h, frame->ping.opaque_data);
         break;
     default:
         break;
@@ -240,6 +260,9 @@ static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, v
         return 0;
     }
     h->sent_since_ping = true;
+    if (frame->hd.type == NGHTTP2_DATA) {
+        bandwidth_ping_sent(&h->bandwidth_ping, frame->hd.length, now_ms(h));
+    }
     if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
         struct stream *s = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
         if (s != NULL) {
@@ -284,6 +307,7 @@ void http2_globals(struct server *server)
 
     nghttp2_option *o = server->session_options;
     nghttp2_option_set_no_auto_window_update(o, 1);
+    nghttp2_option_set_no_auto_ping_ack(o, 1);
     nghttp2_option_set_no_http_messaging(o, 1);
     nghttp2_option_set_no_closed_streams(o, 1);
     nghttp2_option_set_stream_reset_rate_limit(o, RESET_BURST, RESETS_A_SECOND);
@@ -349,7 +373,7 @@ static size_t produce(struct connection *connection, uint8_t *out, size_t cap)
         connection_close(connection);
         return 0;
     }
-    if ((h->answering > 0 || h->streaming) && h->timer.node.key > now_ms(h) + check_ms(h)) {
+    if ((h->answering > 0 || h->streaming || h->bandwidth_ping.held) && h->timer.node.key > now_ms(h) + check_ms(h)) {
         set_timer(h);
     }
     end_if_over(h);

@@ -5,6 +5,7 @@
 #define GRPC_SERVER_IMPL_H
 
 #include "base/net/listener.h"
+#include "grpc/bandwidth_ping.h"
 #include "grpc/frame.h"
 #include "grpc/idle_resets.h"
 #include "grpc/long_request.h"
@@ -111,6 +112,7 @@ struct http2 {
     nghttp2_session *session;
     struct pump pump;
     struct http2_window window;
+    struct bandwidth_ping bandwidth_ping;
     struct idle_resets idle_resets;
     struct list node;
     struct list streams; /* of stream.node */
@@ -227,6 +229,8 @@ void http2_accept(struct server *server, struct connection *connection, enum htt
 void http2_drain(struct http2 *http2); /* sends GOAWAY, and closes after the last stream */
 void http2_ask_to_reconnect(struct http2 *http2);
 void http2_cut_streams(struct http2 *http2, bool (*chosen)(const struct call *call), int error);
+/* Sends a held ack if this much more data would make the ping matter (bandwidth_ping.h). */
+void http2_release_ping(struct http2 *http2, size_t queued_bytes);
 void http2_flush(struct http2 *http2);
 void http2_globals(struct server *server);
 /* Sends the withheld window update, if http2.waiting is now low enough. */

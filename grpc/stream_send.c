@@ -84,6 +84,7 @@ static void send_head(struct stream *s)
 /* Starts or resumes the stream's DATA frames, because there is new output. */
 static void wake(struct stream *s)
 {
+    http2_release_ping(s->http2, s->out.total + (size_t)s->source_left);
     if (!s->headers_sent) {
         send_head(s);
         return;
