@@ -226,7 +226,7 @@ void core_step(struct core *core, const struct raft_message *message)
                !forwarded_hold(core, message) && !forwarded_hold_stand(core, message)) {
         raft_step(core->raft, message);
         serving_step(core, message);
-        watch_readers_step(core, message);
+        watch_readers_message(core, message);
     }
 }
 

@@ -72,6 +72,7 @@ struct core_read_batch {
     struct list requests;
     struct list narrow; /* barriers that may pass before the read index is applied */
     uint64_t context;
+    uint64_t slots; /* of the keys that its ranges read (watch_slot) */
     uint64_t index; /* the read index, once `answered` is set */
     uint64_t begun_ms, asked_ms;
     bool answered;
@@ -93,8 +94,8 @@ struct reads {
 
 /* watch_readers.c */
 struct watch_readers {
-    bool waiting;
-    uint64_t index; /* the last entry that a waiting reader may have seen */
+    uint64_t index[WATCH_SLOTS]; /* the last entry that a reader of a key in this slot may have seen */
+    uint64_t waiting;            /* the slots whose index is not applied yet */
 };
 
 /* lease_call.c and lease_forward.c. The lists are of core_lease_call.node. */

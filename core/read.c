@@ -14,20 +14,25 @@ enum read_state { READ_NONE, READ_BARRIER, READ_READY, READ_RUNNING, READ_COLD, 
 
 /* --- barriers ----------------------------------------------------------------------------------------------------- */
 
-int core_barrier(struct core *core, struct core_request *request)
+static struct core_read_batch *gathering(struct core *core)
 {
-    int error = core->stopping ? ERR_STOPPED : core_refusal(core);
-    if (error != 0) {
-        return error;
-    }
     if (core->reads.gathering == NULL) {
         core->reads.gathering = mem_zalloc(sizeof *core->reads.gathering);
         list_init(&core->reads.gathering->requests);
         list_init(&core->reads.gathering->narrow);
         list_init(&core->reads.gathering->node);
     }
+    return core->reads.gathering;
+}
+
+int core_barrier(struct core *core, struct core_request *request)
+{
+    int error = core->stopping ? ERR_STOPPED : core_refusal(core);
+    if (error != 0) {
+        return error;
+    }
     request->state = REQUEST_READING;
-    list_push_back(&core->reads.gathering->requests, &request->node);
+    list_push_back(&gathering(core)->requests, &request->node);
     core->stats.reads_pending++;
     return 0;
 }
@@ -79,12 +84,12 @@ void read_ask(struct core *core)
     if (core->reads.check_ms > core->now_ms + CORE_READ_RETRY_MS) {
         core->reads.check_ms = core->now_ms + CORE_READ_RETRY_MS;
     }
+    raft_read_hint(core->raft, batch->slots);
     raft_read_index(core->raft, batch->context);
 }
 
 void read_answered(struct core *core, const struct raft_read *read)
 {
-    watch_readers_note(core);
     list_each(node, &core->reads.batches)
     {
         struct core_read_batch *batch = container_of(node, struct core_read_batch, node);
@@ -263,6 +268,11 @@ static int permit_range(struct core *core, const struct core_range *range)
     return error != 0 ? error : kv_permit_range(core->kv, &who, range->request);
 }
 
+void read_announce(struct core *core, const Etcdserverpb__RangeRequest *request)
+{
+    gathering(core)->slots |= UINT64_C(1) << watch_slot(bytes_of(request->key.data, request->key.len));
+}
+
 int core_range(struct core *core, struct core_range *range, const Etcdserverpb__RangeRequest *request)
 {
     range->core = core;
@@ -271,7 +281,11 @@ int core_range(struct core *core, struct core_range *range, const Etcdserverpb__
     range->barrier = (struct core_request){.done = range_ready, .owner = range};
     if (!request->serializable) {
         range->state = READ_BARRIER;
-        return core_barrier(core, &range->barrier);
+        int error = core_barrier(core, &range->barrier);
+        if (error == 0) {
+            read_announce(core, request);
+        }
+        return error;
     }
     if (core->stopping) {
         return ERR_STOPPED;
@@ -356,6 +370,9 @@ static bool range_step(struct core *core, struct list *node, uint64_t *cost)
         }
         if (error == KV_COLD) {
             return pause_range(range);
+        }
+        if (error == 0 && !range->request->serializable) {
+            watch_readers_served(core, range->request, range->range.kvs == 0);
         }
         if (2 * range->range.kvs < KV_BUDGET) {
             *cost = STEP_COST + 2 * range->range.kvs;

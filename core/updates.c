@@ -82,6 +82,9 @@ static void handle_update(struct core *core, const struct raft_update *update)
 {
     save_update(core, update);
     send(core, update->messages, update->message_count);
+    for (size_t i = 0; i < update->message_count; i++) {
+        watch_readers_message(core, &update->messages[i]);
+    }
     for (size_t i = 0; i < update->snapshot_count && core->env->send_snapshot != NULL; i++) {
         snapshot_wanted(core, &update->snapshots[i]);
     }

@@ -1,27 +1,46 @@
 /* Tells the watch hub when a client may be waiting for watch progress (kv/watch/watch_prompt.c).
  *
- * kube-apiserver waits after a linearizable read, which any member may have served. Every member learns of such a read:
- * the leader gets the request, and the followers get the heartbeat that confirms it. */
+ * kube-apiserver waits after a linearizable read of its resource's prefix. Any member may serve that read, while another
+ * holds the watch. Every member learns the key's slot from the heartbeat that confirms the read (raft_read_hint). */
 #include "core/core_impl.h"
 
-void watch_readers_note(struct core *core)
+void watch_readers_message(struct core *core, const struct raft_message *message)
 {
+    if (message->type != RAFT_MSG_HEARTBEAT || message->context_len == 0) {
+        return;
+    }
     /* The reader sees what is committed by the time of its response, which can be any entry that exists now. */
-    core->readers.index = raft_status(core->raft).last_index;
-    core->readers.waiting = true;
+    uint64_t slots = message->reject_hint, index = message->index;
+    if (slots == 0) {
+        slots = WATCH_ALL_SLOTS;
+        index = raft_status(core->raft).last_index;
+    }
+    core->readers.waiting |= slots;
+    for (; slots != 0; slots &= slots - 1) {
+        core->readers.index[__builtin_ctzll(slots)] = index;
+    }
 }
 
-void watch_readers_step(struct core *core, const struct raft_message *message)
+void watch_readers_served(struct core *core, const Etcdserverpb__RangeRequest *request, bool empty)
 {
-    if (message->type == RAFT_MSG_READ_INDEX || (message->type == RAFT_MSG_HEARTBEAT && message->context_len > 0)) {
-        watch_readers_note(core);
+    unsigned slot = watch_slot(bytes_of(request->key.data, request->key.len));
+    uint64_t announced = core->readers.index[slot]; /* 0 in a cluster of one, which sends no heartbeats */
+    core->readers.waiting |= UINT64_C(1) << slot;
+    /* A member that was delayed can respond with a newer revision than the others expect. That matters only for the read
+     * with which kube-apiserver asks for the revision: a single key that does not exist. */
+    bool asks_revision = empty && request->range_end.len == 0;
+    if (asks_revision && announced != 0 && core->applied > announced && !core->stopping) {
+        read_announce(core, request);
     }
 }
 
 void watch_readers_slice(struct core *core)
 {
-    if (core->readers.waiting) {
-        watch_progress_wanted(core->hub);
-        core->readers.waiting = core->applied < core->readers.index;
+    watch_progress_wanted(core->hub, core->readers.waiting);
+    for (uint64_t slots = core->readers.waiting; slots != 0; slots &= slots - 1) {
+        int slot = __builtin_ctzll(slots);
+        if (core->applied >= core->readers.index[slot]) {
+            core->readers.waiting &= ~(UINT64_C(1) << slot);
+        }
     }
 }

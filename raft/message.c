@@ -258,6 +258,7 @@ static bool has_log_position(const struct raft_message *m)
 static bool has_index(const struct raft_message *m)
 {
     return has_log_position(m) || m->type == RAFT_MSG_READ_INDEX_RESPONSE ||
+           (m->type == RAFT_MSG_HEARTBEAT && m->index != 0) ||     /* see raft_read_hint */
            (m->type == RAFT_MSG_APPEND_RESPONSE && m->index != 0); /* absent when deposing a stale leader */
 }
 
@@ -269,8 +270,10 @@ static bool has_commit(const struct raft_message *m)
 /* In a heartbeat response the field carries the sender's fitness (raft/fitness.h). */
 static bool has_reject_hint(const struct raft_message *m)
 {
-    return (m->type == RAFT_MSG_APPEND_RESPONSE && m->reject) ||
-           (m->type == RAFT_MSG_HEARTBEAT_RESPONSE && m->reject_hint != 0);
+    if (m->type == RAFT_MSG_HEARTBEAT_RESPONSE || m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_READ_INDEX) {
+        return m->reject_hint != 0;
+    }
+    return m->type == RAFT_MSG_APPEND_RESPONSE && m->reject;
 }
 
 size_t raft_message_front(uint8_t out[RAFT_MESSAGE_FRONT_MAX], const struct raft_message *m)

@@ -128,6 +128,7 @@ struct raft {
     /* held_reads wait until a leader is known and has committed an entry of its term. `confirming` wait for a quorum to
      * confirm this leader. `asked` were forwarded to the leader, and have their request ID in .index. */
     struct read_queue held_reads, confirming, asked;
+    uint64_t read_hint;       /* the bits that no message has carried yet (raft_read_hint) */
     uint64_t confirmed_reads; /* since this member became the leader */
     uint64_t next_read_id;    /* starts at random, so that a response from before a restart matches no request */
 

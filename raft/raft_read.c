@@ -145,6 +145,8 @@ static void forward_to_leader(struct raft *r, struct read_request request)
     }
     const struct raft_entry entry = {.data = request.data};
     raft_forward(r, RAFT_MSG_READ_INDEX, request.from == RAFT_NONE ? r->id : request.from, &entry);
+    r->out[r->out_count - 1].reject_hint = r->read_hint;
+    r->read_hint = 0;
     shared_unref(request.data);
 }
 
@@ -190,8 +192,14 @@ void raft_read_index(struct raft *r, uint64_t context)
     route_read(r, (struct read_request){.context = context});
 }
 
+void raft_read_hint(struct raft *r, uint64_t bits)
+{
+    r->read_hint |= bits;
+}
+
 void raft_step_read_index(struct raft *r, const struct raft_message *m)
 {
+    raft_read_hint(r, m->reject_hint != 0 ? m->reject_hint : UINT64_MAX);
     route_read(r, (struct read_request){.from = m->from, .data = shared_ref(m->entries[0].data)});
 }
 

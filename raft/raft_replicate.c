@@ -16,6 +16,8 @@ static void send_heartbeat(struct raft *r, struct member *m)
     if (r->confirming.count > 0) { /* Raft thesis 6.4: a response with this context confirms all waiting reads */
         out->context_len = 8;
         put_le64(out->context, raft_reads_position(r));
+        out->reject_hint = r->read_hint;
+        out->index = r->read_hint != 0 ? r->log.last : 0;
     }
 }
 
@@ -140,6 +142,9 @@ void raft_replicate(struct raft *r)
     }
     if (r->heartbeat_wanted) {
         r->heartbeat_wanted = false;
+        if (r->held_reads.count == 0) {
+            r->read_hint = 0;
+        }
         r->heartbeat_due_ms = r->heartbeat_due_ms == RAFT_NEVER ? RAFT_NEVER : r->now_ms + r->heartbeat_ms;
     }
 }

@@ -191,7 +191,7 @@ static void enter_branch(struct txn_run *run, bool succeeded)
     response->succeeded = succeeded;
     if (!succeeded && run->kv->config.watch != NULL) {
         /* After a conflict, kube-apiserver 1.38 waits for its watch to reach the response's revision. */
-        watch_progress_wanted(run->kv->config.watch);
+        watch_progress_wanted(run->kv->config.watch, WATCH_ALL_SLOTS);
     }
     response->n_responses = frame.count;
     response->responses = frame.responses;

@@ -136,9 +136,14 @@ bool watch_authorize(struct watch_stream *s, size_t *left, watch_may *may, void 
 /* Handles a WatchProgressRequest: responds with id -1 only if all watchers of the stream are synced and none starts in
  * the future. With prompt_progress, the stream then takes part in watch_progress_wanted for a short time. */
 void watch_progress(struct watch_stream *s);
-/* A client may be waiting for its watch to reach the last published revision. The progress_notify watchers of streams
- * that asked for progress recently are notified. */
-void watch_progress_wanted(struct watch_hub *h);
+/* Keys hash into a few slots, so that a bit mask can tell all members which keys are being read. A prefix has the same
+ * slot with and without its last slash, because kube-apiserver reads /registry/pods and watches /registry/pods/. */
+#define WATCH_SLOTS 64
+#define WATCH_ALL_SLOTS UINT64_MAX
+unsigned watch_slot(struct bytes key);
+/* A client may be waiting for a watch whose key is in one of these slots to reach the last published revision. The
+ * progress_notify watchers with such a key are notified, if their stream asked for progress recently. */
+void watch_progress_wanted(struct watch_hub *h, uint64_t slots);
 /* True if too many control responses are unread. Stop reading the stream's requests until a pull makes it false. */
 bool watch_stream_full(const struct watch_stream *s);
 /* True if the stream is in the middle of a large response, while such responses for other events already exceed

@@ -163,10 +163,12 @@ struct watcher {
     uint64_t serial;          /* unique, unlike ids, which can be reused */
     int64_t start;            /* the requested start revision; 0 = from now on */
     int64_t next_rev;         /* it skips events below this revision */
+    int64_t prompted;         /* a prompt notification of this revision was queued */
     int64_t delivered;        /* its responses so far are complete up to this revision */
     uint64_t progress_number; /* the stream's progress_number when this watcher was created */
     bool prev_kv, no_put, no_delete, fragment, progress;
     bool progress_due; /* no events since the last tick */
+    uint8_t slot;      /* watch_slot of its key, if `progress` is set */
 };
 
 /* PROGRESS_ALL is sent with the id -1. It needs its own kind, because a client may also give that id to a watcher. */
@@ -268,7 +270,8 @@ struct watch_stream {
     struct {
         struct list node;  /* in the hub's prompt.streams */
         uint64_t until_ms; /* the end of the window; 0 = the next round sets it */
-        int64_t rev;       /* progress up to here was queued for all progress_notify watchers */
+        int64_t asked;     /* `published` at the last progress request */
+        int64_t answered;  /* the revision of the last response to one */
         size_t queued;     /* prompt items in the queue */
     } prompt;
     struct watch_response response;
@@ -334,11 +337,11 @@ struct watch_hub {
     struct list touched[2], by_pull, progress_wait;
     struct heap progress;
     struct {
-        struct list streams; /* streams that requested progress recently */
-        uint64_t next_ms;    /* the earliest time of the next round */
-        int64_t rev;         /* `fanned` at the last round */
-        int64_t wanted;      /* the highest revision that a client may be waiting for */
-        bool retry;          /* a round is needed even without a new revision */
+        struct list streams;         /* streams that requested progress recently */
+        uint64_t next_ms;            /* the earliest time of the next round */
+        int64_t wanted[WATCH_SLOTS]; /* the highest revision that a client may be waiting for */
+        uint64_t sent;               /* notifications so far */
+        bool pending;                /* a round is needed */
     } prompt;
     uint64_t evictions;
     uint64_t stall_check_ms;       /* when eviction next looks for stalled streams */

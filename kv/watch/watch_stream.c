@@ -155,6 +155,7 @@ static struct watcher *watcher_new(struct watch_stream *s, const struct watch_re
     list_push_back(&s->watchers, &w->in_stream);
     list_init(&w->in_progress);
     if (w->progress) {
+        w->slot = (uint8_t)watch_slot(request->key);
         list_push_back(&s->progress_watchers, &w->in_progress);
     }
     s->watcher_count++;
@@ -339,7 +340,7 @@ static void send_progress(struct watch_stream *s)
     if (s->watcher_count > 0 && s->ended_count == 0 && (s->lagging_count == 0 || CANARY(PROGRESS_AHEAD)) &&
         !starts_in_future(s, s->hub->fanned)) {
         watch_queue_progress(s, WATCH_ITEM_PROGRESS_ALL, NO_WATCH_ID, ++s->progress_number);
-        s->prompt.rev = s->hub->fanned;
+        s->prompt.answered = s->hub->fanned;
     }
 }
 

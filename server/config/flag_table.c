@@ -325,7 +325,7 @@ const struct flag_info flag_table[] = {
      "respond to a write only after it is in the audit log, and reject writes while the audit log is not writable",
      FLAG_MUST_AGREE},
     {"watch-progress", FLAG_ENUM, FLAG_OWN, "prompt", "prompt|etcd", AT(watch_progress), OWN,
-     "prompt: for 100ms after a progress request, notify the stream's progress_notify watches after each linearizable read, which "
+     "prompt: for 100ms after a progress request, notify the stream's progress_notify watches after each linearizable read of their key, which "
      "speeds up consistent reads in Kubernetes; etcd: send only the notifications that etcd sends", FLAG_SHOULD_AGREE},
     {"self-heal", FLAG_ENUM, FLAG_OWN, "repair", "off|repair|replace", AT(self_heal_text), OWN,
      "what the member does about corrupt data: off = exit; repair = rebuild it locally or from a peer; replace = also "

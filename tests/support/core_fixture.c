@@ -218,7 +218,7 @@ static void put_together(struct core_fixture *bed)
         .wall_ms = WALL_MS,
         .core = bed->config,
         .raft = {.seed = own_id(bed), .pre_vote = true, .log_bytes = bed->raft_log_bytes},
-        .watch = {.ready = memory_watch_ignore},
+        .watch = {.ready = memory_watch_ignore, .prompt_progress = true},
     };
     CHECK(assemble(&assembly, &parts, NULL) == 0);
     wal_contents_free(&contents);

@@ -314,7 +314,7 @@ static void random_action(struct world *w)
     } else if (what < 970) {
         watch_progress(w->streams[stream]);
     } else if (what < 985) {
-        watch_progress_wanted(w->hub);
+        watch_progress_wanted(w->hub, WATCH_ALL_SLOTS);
     } else if (what < 993) {
         int64_t retained = w->store.current - w->store.compacted;
         int64_t rev =

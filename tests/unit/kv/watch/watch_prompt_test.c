@@ -47,11 +47,16 @@ static void expect(struct scene *t, const char *expected)
     arena_free(&arena);
 }
 
-/* A write, followed by a linearizable read. */
+static void read_key(struct scene *t, const char *key)
+{
+    watch_progress_wanted(t->hub, UINT64_C(1) << watch_slot(bytes_str(key)));
+}
+
+/* A write, followed by a conflict, for which any watch may be waiting. */
 static void put(struct scene *t, const char *key, uint64_t ms)
 {
     watch_fixture_put(&t->store, key, "v");
-    watch_progress_wanted(t->hub);
+    watch_progress_wanted(t->hub, WATCH_ALL_SLOTS);
     step(t, ms);
 }
 
@@ -101,7 +106,7 @@ static void test_etcd_mode_only_answers_the_request(void **state)
     end(&t);
 }
 
-static void test_a_write_is_reported_only_after_a_read(void **state)
+static void test_a_write_is_reported_only_after_a_read_of_the_watched_key(void **state)
 {
     (void)state;
     struct scene t;
@@ -110,9 +115,48 @@ static void test_a_write_is_reported_only_after_a_read(void **state)
     step(&t, 10);
     expect(&t, "");
     assert_true(watch_deadline(t.hub) >= NO_DEADLINE_BEFORE_MS);
-    watch_progress_wanted(t.hub);
-    step(&t, 20);
+    read_key(&t, "b");
+    read_key(&t, "a/name");
+    step(&t, 15);
+    expect(&t, "");
+    assert_true(watch_deadline(t.hub) >= NO_DEADLINE_BEFORE_MS);
+    read_key(&t, "a");
+    step(&t, 15); /* the round that sent nothing does not delay this one */
     expect(&t, "0:2");
+    read_key(&t, "a");
+    watch_fixture_put(&t.store, "other", "v");
+    step(&t, 20);
+    expect(&t, "");
+    end(&t);
+}
+
+static void test_a_prefix_is_read_without_its_last_slash(void **state)
+{
+    (void)state;
+    struct scene t;
+    begin_and_ask(&t, (struct watch_config){.prompt_progress = true});
+    watch_create(t.stream, &(struct watch_request){.key = bytes_str("/registry/pods/"),
+                                                   .range_end = bytes_str("/registry/pods0"),
+                                                   .progress_notify = true});
+    watch_fixture_put(&t.store, "other", "v");
+    read_key(&t, "/registry/pods");
+    step(&t, 10);
+    expect(&t, "2:2");
+    end(&t);
+}
+
+static void test_a_request_notifies_no_other_stream(void **state)
+{
+    (void)state;
+    struct scene t;
+    int ready;
+    begin_and_ask(&t, (struct watch_config){.prompt_progress = true});
+    struct watch_stream *other = watch_stream_open(t.hub, &ready, 0);
+    watch_create(other, &(struct watch_request){.key = bytes_str("a"), .progress_notify = true});
+    watch_fixture_put(&t.store, "other", "v");
+    watch_progress(other);
+    step(&t, 10);
+    expect(&t, "");
     end(&t);
 }
 
@@ -123,11 +167,11 @@ static void test_revisions_within_the_interval_share_a_notification(void **state
     begin_and_ask(&t, (struct watch_config){.prompt_progress = true});
     put(&t, "other", 1);
     expect(&t, "0:2");
-    put(&t, "other", 2);
-    put(&t, "other", 5);
+    put(&t, "other", 1);
+    put(&t, "other", 1);
     expect(&t, "");
-    assert_int_equal(watch_deadline(t.hub), START_MS + 6);
-    step(&t, 6);
+    assert_int_equal(watch_deadline(t.hub), START_MS + 2);
+    step(&t, 2);
     expect(&t, "0:4");
     assert_true(watch_deadline(t.hub) >= NO_DEADLINE_BEFORE_MS);
     end(&t);
@@ -217,7 +261,7 @@ static void test_many_watchers_lengthen_the_interval(void **state)
     }
     put(&t, "other", 10);
     put(&t, "other", 11);
-    assert_int_equal(watch_deadline(t.hub), START_MS + 25);
+    assert_int_equal(watch_deadline(t.hub), START_MS + 21);
     watch_stream_close(t.stream);
     assert_int_equal(watch_deadline(t.hub), UINT64_MAX);
     end(&t);
@@ -228,7 +272,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nothing_is_sent_or_scheduled_without_a_request),
         cmocka_unit_test(test_etcd_mode_only_answers_the_request),
-        cmocka_unit_test(test_a_write_is_reported_only_after_a_read),
+        cmocka_unit_test(test_a_write_is_reported_only_after_a_read_of_the_watched_key),
+        cmocka_unit_test(test_a_prefix_is_read_without_its_last_slash),
+        cmocka_unit_test(test_a_request_notifies_no_other_stream),
         cmocka_unit_test(test_revisions_within_the_interval_share_a_notification),
         cmocka_unit_test(test_an_event_replaces_the_notification_of_its_revision),
         cmocka_unit_test(test_the_window_ends_unless_a_request_renews_it),
