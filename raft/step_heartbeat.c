@@ -30,6 +30,17 @@ static void confirm_reads(struct raft *r, const struct raft_message *m, struct m
     }
 }
 
+/* Whether to check that earlier appends have arrived. Every read causes a heartbeat, and entries are often in flight at
+ * that moment. Such a heartbeat is a reason only if the follower has not acknowledged them for a heartbeat interval. */
+static bool may_have_lost_appends(const struct raft *r, const struct raft_message *m, const struct member *from)
+{
+    if (from->progress.state == RAFT_PROBE) {
+        return true;
+    }
+    bool recent = from->timed_index != 0 && r->now_ms < from->timed_ms + r->heartbeat_ms;
+    return from->progress.match < r->log.last && !(m->context_len > 0 && recent);
+}
+
 void raft_step_heartbeat_response(struct raft *r, const struct raft_message *m)
 {
     struct member *from = raft_member(r, m->from);
@@ -40,8 +51,8 @@ void raft_step_heartbeat_response(struct raft *r, const struct raft_message *m)
     from->fitness = m->reject_hint;
     from->has_fitness = true;
     from->paused = false;
-    if (from->progress.match < r->log.last || from->progress.state == RAFT_PROBE) {
-        from->append_wanted = true; /* earlier appends may have been lost */
+    if (may_have_lost_appends(r, m, from)) {
+        from->append_wanted = true;
     }
     confirm_reads(r, m, from);
 }
