@@ -29,7 +29,12 @@ var (
 	limitedTotals = []string{requestsRow, framesRow + toStore, framesRow + fromStore, segmentsRow + toStore, segmentsRow + fromStore}
 )
 
-const tolerance = 0.25
+const (
+	tolerance = 0.25
+
+	// A client that is short of CPU sends fewer pings, and more frames in each segment.
+	starvedWriteP50MS = 100
+)
 
 // traffic has the counts for each write of the workload, and the numbers of open connections and watches.
 type traffic map[string]float64
@@ -93,13 +98,16 @@ func follow(t *testing.T, command *exec.Cmd, r *relay) (before, after counts, re
 			after = r.snapshot()
 		}
 	}
-	// Status 1 may mean only that a latency was too high, which is no concern of this test.
+	// Status 1 may mean only that a latency was too high.
 	err = command.Wait()
 	if command.ProcessState.ExitCode() < 0 || json.Unmarshal(stdout.Bytes(), &report) != nil ||
 		before == nil || after == nil || report.Writes == 0 || report.Errors > 0 || report.Stopped != "" {
 		t.Fatalf("%s: the load failed (%v):\n%s%s", command, err, &log, &stdout)
 	}
 	t.Logf("%s: %s", filepath.Base(command.Path), &stdout)
+	if report.Write.P50 > starvedWriteP50MS {
+		t.Errorf("the median write took %.0f ms, so the counts are not typical: use a quiet machine, or fewer -nodes", report.Write.P50)
+	}
 	return before, after, report
 }
 
