@@ -62,8 +62,8 @@ type kubernetesClient struct {
 	newest atomic.Pointer[string] // the path of the object whose create was acknowledged last
 
 	mu        sync.Mutex
-	latencies []time.Duration
-	slow      map[string]int // GETs by resource, which shows whose watch the fault affected
+	latencies []time.Duration // of the GETs that succeeded
+	slow      map[string]int  // GETs by resource, which shows whose watch the fault affected
 	stale     []string
 }
 
@@ -117,7 +117,6 @@ func (k *kubernetesClient) create(ctx context.Context, resource, name string) er
 	return err
 }
 
-// get counts a failure as a timeout, so that failing fast cannot improve the latencies.
 func (k *kubernetesClient) get(ctx context.Context, path string, exists bool) error {
 	start := time.Now()
 	err := k.call(ctx, http.MethodGet, path, "", nil)
@@ -131,11 +130,10 @@ func (k *kubernetesClient) get(ctx context.Context, path string, exists bool) er
 			err = nil
 		}
 	}
-	if err != nil {
-		took = requestTimeout
+	if err == nil {
+		k.latencies = append(k.latencies, took)
 	}
-	k.latencies = append(k.latencies, took)
-	if took >= slowGet {
+	if err != nil || took >= slowGet {
 		k.slow[filepath.Base(filepath.Dir(path))]++
 	}
 	return withoutURL(err)
@@ -147,6 +145,14 @@ func withoutURL(err error) error {
 		return context.DeadlineExceeded
 	}
 	return err
+}
+
+// milliseconds returns the latency with this rank. Failed GETs rank last, and count as timeouts.
+func (k *kubernetesClient) milliseconds(rank int) float64 {
+	if rank >= len(k.latencies) {
+		return 1000 * requestTimeout.Seconds()
+	}
+	return 1000 * k.latencies[rank].Seconds()
 }
 
 func (k *kubernetesClient) run(ctx context.Context, duration time.Duration) score {
@@ -163,8 +169,11 @@ func (k *kubernetesClient) run(ctx context.Context, duration time.Duration) scor
 	})
 	s, read := creates.wait(), gets.wait()
 	slices.Sort(k.latencies)
-	percentile := func(p int) float64 { return 1000 * k.latencies[(len(k.latencies)-1)*p/100].Seconds() }
-	s.Gets, s.GetMedian, s.GetP99, s.Stale = read.Success, percentile(50), percentile(99), float64(len(k.stale))
+	s.Gets, s.Stale = read.Success, float64(len(k.stale))
+	// The median omits failures. When a member is silent, about half of all GETs are slow or fail, and chance would decide it.
+	s.GetMedian = k.milliseconds(len(k.latencies) / 2)
+	// The p99 includes them, so that failing fast cannot improve it.
+	s.GetP99 = k.milliseconds(gets.tally.sent * 99 / 100)
 	if len(k.stale) > 0 {
 		s.Wrong = []string{fmt.Sprintf("%d GETs missed an acknowledged create, the first of them %s", len(k.stale), k.stale[0])}
 	}

@@ -55,6 +55,9 @@ func everyKubernetesCell(f *fault) (cells []cell) {
 func coveringCells(f *fault, index int) (cells []cell) {
 	quorums := []cell{{target: "leader", down: true}, {target: "follower", down: true}, {target: "all"}}
 	situations := []cell{{target: "leader"}, {target: "follower"}, quorums[index/len(kubernetesWays)%len(quorums)]}
+	if f == partition || f.name == "pause" { // on a quorum, these fail every request, as the crash does
+		situations[2] = situations[0]
+	}
 	for i, w := range kubernetesWays {
 		c := situations[(index+i)%len(situations)]
 		if f == noFault {

@@ -21,12 +21,15 @@ func TestKubernetesCellsCoverEveryPairOfValues(t *testing.T) {
 		want("^none/" + way + "/")
 		for _, f := range kubernetesFaults()[1:] {
 			want("^" + f.name + "/" + way + "/")
-			for _, situation := range []string{"leader/up", "follower/up", "(all/up|down)"} {
+			for _, situation := range []string{"leader/up", "follower/up"} {
 				want("^" + f.name + "/.*/" + situation)
+			}
+			if f != partition && f.name != "pause" {
+				want("^" + f.name + "/.*/(all/up|down)")
 			}
 		}
 		for _, situation := range []string{"leader/up", "follower/up", "leader/down", "follower/down", "all/up"} {
-			want("/" + way + "/" + situation)
+			want("^[^n].*/" + way + "/" + situation)
 		}
 	}
 }
@@ -46,8 +49,8 @@ func scoreGets(t *testing.T, response error) score {
 }
 
 func TestFailingFastDoesNotImproveTheLatency(t *testing.T) {
-	if s := scoreGets(t, errors.New("500 Internal Server Error")); s.Success != 100 || s.Gets != 0 || s.GetMedian != 10000 || s.Stale != 0 {
-		t.Errorf("got %+v, want all creates, no GETs, a median of 10 s and nothing stale", s)
+	if s := scoreGets(t, errors.New("500 Internal Server Error")); s.Success != 100 || s.Gets != 0 || s.GetP99 != 10000 || s.Stale != 0 {
+		t.Errorf("got %+v, want all creates, no GETs, a p99 of 10 s and nothing stale", s)
 	}
 }
 

@@ -67,8 +67,11 @@ func (t *trial) start(ctx context.Context, programs []string) (err error) {
 		}
 		t.cleanups = append(t.cleanups, t.network.Close)
 	}
-	t.cluster, err = cluster.New(ctx, cluster.Options{Parent: t.scratch, Seed: t.matrix.seed, Programs: programs, Network: t.network, Prepare: t.prepare})
-	if err != nil {
+	options := cluster.Options{Parent: t.scratch, Seed: t.matrix.seed, Programs: programs, Network: t.network, Prepare: t.prepare}
+	if t.cell.way != nil { // kubeadm sets this. Without it, kube-apiserver sometimes cannot start behind etcd's gRPC proxy.
+		options.Flags = []string{"--watch-progress-notify-interval=5s"}
+	}
+	if t.cluster, err = cluster.New(ctx, options); err != nil {
 		return err
 	}
 	if f.seed != nil {
