@@ -172,6 +172,9 @@ func (k *kubernetesClient) run(ctx context.Context, duration time.Duration) scor
 	s.Gets, s.Stale = read.Success, float64(len(k.stale))
 	// The median omits failures. When a member is silent, about half of all GETs are slow or fail, and chance would decide it.
 	s.GetMedian = k.milliseconds(len(k.latencies) / 2)
+	if s.Gets < 10 { // the few that arrived before an outage say nothing about it
+		s.GetMedian = 1000 * requestTimeout.Seconds()
+	}
 	// The p99 includes them, so that failing fast cannot improve it.
 	s.GetP99 = k.milliseconds(gets.tally.sent * 99 / 100)
 	if len(k.stale) > 0 {
