@@ -339,17 +339,29 @@ static void create_objects(struct run *r)
     drain(r);
 }
 
+/* Without this, every watch would go to the member that finishes a handshake first. The clients connect a few at a time,
+ * because hundreds of TLS handshakes can take longer than --dial-timeout. */
+static void connect_clients(struct run *r)
+{
+    struct kube *k = &r->k;
+    for (unsigned resource = 0; resource < KUBE_MAINTENANCE && k->result->stopped == NULL; resource++) {
+        for (unsigned i = 0; i < k->options->api_servers; i++) {
+            kube_count(&k->servers[i], resource);
+        }
+        while (!idle(k)) {
+            step(r, UINT64_MAX);
+        }
+    }
+}
+
 static void set_up(struct run *r)
 {
     struct kube *k = &r->k;
     for (unsigned i = 0; i < k->options->api_servers; i++) {
         kube_request_status(&k->servers[i]);
-        /* This connects the clients. Otherwise every watch would go to the member that finishes a handshake first. */
-        for (unsigned resource = 0; resource < KUBE_MAINTENANCE; resource++) {
-            kube_count(&k->servers[i], resource);
-        }
     }
     drain(r);
+    connect_clients(r);
     create_objects(r);
     if (k->result->stopped != NULL) {
         return;
