@@ -165,6 +165,10 @@ int core_propose(struct core *core, struct core_request *request, Etcdserverpb__
 
 /* Calls done with 0 once a local read would be linearizable. Errors: ERR_TIMEOUT, ERR_STOPPED, core_refusal. */
 int core_barrier(struct core *core, struct core_request *request);
+/* A barrier before a read that starts at `key`. The members learn of it, and report progress to that key's watches. */
+int core_key_barrier(struct core *core, struct core_request *request, struct bytes key);
+/* Call this when a read after core_key_barrier finds that the key does not exist. */
+void core_key_missing(struct core *core, struct bytes key);
 /* Like core_barrier, but only users, roles and permissions are certain to be current. It need not wait for writes. */
 int core_auth_barrier(struct core *core, struct core_request *request);
 

@@ -220,13 +220,11 @@ bool read_serve(struct core *core);
 bool read_retry(struct core *core); /* true: more have timed out */
 void read_fail_all(struct core *core, int error);
 /* Makes the next read request tell all members that this key is being read. Starts one if none is gathering. */
-void read_announce(struct core *core, const Etcdserverpb__RangeRequest *request);
+void read_announce(struct core *core, struct bytes key);
 uint64_t read_deadline(const struct core *core);
 
 /* watch_readers.c */
 void watch_readers_message(struct core *core, const struct raft_message *message); /* sent or received */
-/* A linearizable range has run, and has found no key if `empty` is set. */
-void watch_readers_served(struct core *core, const Etcdserverpb__RangeRequest *request, bool empty);
 void watch_readers_slice(struct core *core);
 
 /* batches.c */

@@ -53,6 +53,20 @@ int core_auth_barrier(struct core *core, struct core_request *request)
     return read_narrow_barrier(core, request, SUBJECT_AUTH);
 }
 
+void read_announce(struct core *core, struct bytes key)
+{
+    gathering(core)->slots |= UINT64_C(1) << watch_slot(key);
+}
+
+int core_key_barrier(struct core *core, struct core_request *request, struct bytes key)
+{
+    int error = core_barrier(core, request);
+    if (error == 0) {
+        read_announce(core, key);
+    }
+    return error;
+}
+
 void read_cancel(struct core *core, struct core_request *barrier)
 {
     core->stats.reads_pending--;
@@ -268,11 +282,6 @@ static int permit_range(struct core *core, const struct core_range *range)
     return error != 0 ? error : kv_permit_range(core->kv, &who, range->request);
 }
 
-void read_announce(struct core *core, const Etcdserverpb__RangeRequest *request)
-{
-    gathering(core)->slots |= UINT64_C(1) << watch_slot(bytes_of(request->key.data, request->key.len));
-}
-
 int core_range(struct core *core, struct core_range *range, const Etcdserverpb__RangeRequest *request)
 {
     range->core = core;
@@ -281,11 +290,7 @@ int core_range(struct core *core, struct core_range *range, const Etcdserverpb__
     range->barrier = (struct core_request){.done = range_ready, .owner = range};
     if (!request->serializable) {
         range->state = READ_BARRIER;
-        int error = core_barrier(core, &range->barrier);
-        if (error == 0) {
-            read_announce(core, request);
-        }
-        return error;
+        return core_key_barrier(core, &range->barrier, bytes_of(request->key.data, request->key.len));
     }
     if (core->stopping) {
         return ERR_STOPPED;
@@ -370,9 +375,6 @@ static bool range_step(struct core *core, struct list *node, uint64_t *cost)
         }
         if (error == KV_COLD) {
             return pause_range(range);
-        }
-        if (error == 0 && !range->request->serializable) {
-            watch_readers_served(core, range->request, range->range.kvs == 0);
         }
         if (2 * range->range.kvs < KV_BUDGET) {
             *cost = STEP_COST + 2 * range->range.kvs;

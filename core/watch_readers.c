@@ -1,12 +1,12 @@
 /* Tells the watch hub when a client may be waiting for watch progress (kv/watch/watch_prompt.c).
  *
  * kube-apiserver waits after a linearizable read of its resource's prefix. Any member may serve that read, while another
- * holds the watch. Every member learns the key's slot from the heartbeat that confirms the read (raft_read_hint). */
+ * holds the watch. Every member learns the key's slot from a heartbeat (raft_read_hint). */
 #include "core/core_impl.h"
 
 void watch_readers_message(struct core *core, const struct raft_message *message)
 {
-    if (message->type != RAFT_MSG_HEARTBEAT || message->context_len == 0) {
+    if (message->type != RAFT_MSG_HEARTBEAT || (message->context_len == 0 && message->reject_hint == 0)) {
         return;
     }
     /* The reader sees what is committed by the time of its response, which can be any entry that exists now. */
@@ -21,16 +21,15 @@ void watch_readers_message(struct core *core, const struct raft_message *message
     }
 }
 
-void watch_readers_served(struct core *core, const Etcdserverpb__RangeRequest *request, bool empty)
+/* kube-apiserver asks for the revision by reading a key that does not exist. A member that was delayed can respond with a
+ * newer revision than the heartbeat announced, and must then announce that one too. */
+void core_key_missing(struct core *core, struct bytes key)
 {
-    unsigned slot = watch_slot(bytes_of(request->key.data, request->key.len));
+    unsigned slot = watch_slot(key);
     uint64_t announced = core->readers.index[slot]; /* 0 in a cluster of one, which sends no heartbeats */
     core->readers.waiting |= UINT64_C(1) << slot;
-    /* A member that was delayed can respond with a newer revision than the others expect. That matters only for the read
-     * with which kube-apiserver asks for the revision: a single key that does not exist. */
-    bool asks_revision = empty && request->range_end.len == 0;
-    if (asks_revision && announced != 0 && core->applied > announced && !core->stopping) {
-        read_announce(core, request);
+    if (announced != 0 && core->applied > announced && !core->stopping) {
+        read_announce(core, key);
     }
 }
 

@@ -217,6 +217,11 @@ static void reply_one(struct range_call *range, struct bytes row)
     call_reply_encoded(range->call, bytes_of(answer, len), false);
 }
 
+static struct bytes key_of(const struct range_call *range)
+{
+    return bytes_of(range->request->key.data, range->request->key.len);
+}
+
 /* The fast path for one key. Returns false if the request needs the general range path. */
 static bool get(struct range_call *range)
 {
@@ -231,9 +236,12 @@ static bool get(struct range_call *range)
     }
     if (error != 0) {
         call_fail(range->call, error);
-    } else {
-        reply_one(range, row);
+        return true;
     }
+    if (row.data == NULL && !range->request->serializable) {
+        core_key_missing(range->services->core, key_of(range));
+    }
+    reply_one(range, row);
     return true;
 }
 
@@ -295,7 +303,7 @@ void service_range(void *service, struct call *call, const ProtobufCMessage *mes
         return;
     }
     range->barrier = (struct core_request){.done = get_allowed, .owner = range};
-    error = core_barrier(services->core, &range->barrier);
+    error = core_key_barrier(services->core, &range->barrier, key_of(range));
     if (error != 0) {
         call_fail(call, error);
     }

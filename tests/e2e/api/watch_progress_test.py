@@ -10,7 +10,7 @@ from harness.tally import check, check_equal
 PROGRESS_REQUEST = pb.WatchRequest.FromString(bytes([3 << 3 | 2, 0]))  # the stubs predate this field
 
 
-def unrequested_notifications(rounds, watched, other, read):
+def unrequested_notifications(rounds, watched, other, read, enough=1):
     """Each round writes a key, calls `read` and asks for progress. Returns the first notifications that answer no request."""
     requests = queue.Queue()
     with Stubs(watched) as watching, Stubs(other) as stubs:
@@ -28,7 +28,7 @@ def unrequested_notifications(rounds, watched, other, read):
                     while (response := next(stream)).watch_id != -1:
                         found.append(response)
                     answered = response.header.revision
-                if found:
+                if len(found) >= enough:
                     break
             return found
         finally:
@@ -38,6 +38,10 @@ def unrequested_notifications(rounds, watched, other, read):
 
 def get(stubs):
     stubs.kv.Range(pb.RangeRequest(key=b"quiet"), timeout=60)
+
+
+def get_another_key(stubs):
+    stubs.kv.Range(pb.RangeRequest(key=b"another"), timeout=60)
 
 
 def conflict(stubs):
@@ -53,6 +57,15 @@ def test_a_read_on_any_member_is_followed_by_a_notification(cluster):
         found = unrequested_notifications(1000, watched, other, read)
         check(found, f"a notification on {watched.name} after a {read.__name__} on {other.name}")
         check_equal("watch and events", (found[0].watch_id, len(found[0].events)), (0, 0))
+
+
+@pytest.mark.quick
+def test_a_read_of_another_key_causes_no_notification(cluster):
+    leader, (first, second) = cluster.leader(), cluster.followers()
+    for watched, other in (leader, leader), (first, leader), (first, second):
+        # A member's own reads have no key, so they can cause a few.
+        found = unrequested_notifications(60, watched, other, get_another_key, enough=30)
+        check(len(found) < 30, f"{len(found)} notifications on {watched.name} after reads on {other.name}")
 
 
 @pytest.mark.flags("--watch-progress=etcd")

@@ -72,16 +72,32 @@ static void open_windows(struct scene *t, int64_t reached[MEMBERS])
     }
 }
 
+/* What the Range service does for kube-apiserver's request for the revision. */
+struct revision_read {
+    struct core_request barrier;
+    struct core_fixture *bed;
+    int64_t revision;
+};
+
+static void on_barrier(struct core_request *barrier, int error, ProtobufCMessage *response)
+{
+    struct revision_read *read = barrier->owner;
+    (void)response;
+    assert_int_equal(error, 0);
+    read->revision = kv_revision(read->bed->kv);
+    core_key_missing(read->bed->core, bytes_str("/registry/pods"));
+}
+
 /* One read among writes to a third resource. The reading member may be paused while it waits for the read index. */
 static void run_round(struct scene *t, size_t leader)
 {
     struct cluster_fixture *c = &t->cluster;
     struct bed_request puts[WRITE_MS];
-    struct bed_range range;
     int64_t reached[MEMBERS] = {0};
     size_t reader = random_below(&t->random, MEMBERS);
     uint64_t read_at = random_below(&t->random, 10), pause_at = read_at + 1 + random_below(&t->random, 4);
     uint64_t resume_at = pause_at + random_below(&t->random, 12);
+    struct revision_read read = {.barrier = {.done = on_barrier, .owner = &read}, .bed = &c->beds[reader]};
     c->delay_ms = 1 + random_below(&t->random, 2);
     open_windows(t, reached);
     for (uint64_t ms = 0; ms < 90; ms++) {
@@ -89,18 +105,16 @@ static void run_round(struct scene *t, size_t leader)
             assert_int_equal(core_fixture_put(&c->beds[leader], &puts[ms], "/registry/leases/a", "v", 0), 0);
         }
         if (ms == read_at) {
-            assert_int_equal(core_fixture_range(&c->beds[reader], &range, "/registry/pods", "", false), 0);
+            assert_int_equal(core_key_barrier(read.bed->core, &read.barrier, bytes_str("/registry/pods")), 0);
         }
         c->paused[reader] = ms >= pause_at && ms < resume_at;
         tick(t, reached);
     }
-    assert_int_equal(range.ended, 1);
-    assert_int_equal(range.error, 0);
+    assert_int_not_equal(read.revision, 0);
     for (size_t i = 0; i < MEMBERS; i++) {
-        assert_in_range(reached[i], range.range.range.header_revision, INT64_MAX);
+        assert_in_range(reached[i], read.revision, INT64_MAX);
         assert_int_equal(pull(t->nodes[i]), 0);
     }
-    kv_range_end(&range.range.range);
 }
 
 static void test_a_read_on_any_member_advances_only_its_resources_watches(void **state)
