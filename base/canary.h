@@ -18,6 +18,7 @@
     X(STALE_CANDIDATE, "a vote is granted to a candidate whose log is behind")                                         \
     X(OLD_TERM_BY_COUNTING, "a leader commits entries of an older term by counting")                                   \
     X(LEARNER_IN_QUORUM, "a learner counts in quorums")                                                                \
+    X(READ_WITH_ANY_FOLLOWER, "a leader takes itself and the follower that reads for a quorum, in any cluster")        \
     X(READ_WITHOUT_QUORUM, "a leader returns a read index without confirming it with a quorum")                        \
     X(READ_BEFORE_OWN_TERM, "a leader returns a read index before it has committed in its own term")                   \
     X(APPLIED_TWICE, "the last stored entry is applied again after a restart")                                         \

@@ -255,6 +255,13 @@ static bool has_log_position(const struct raft_message *m)
            (m->type == RAFT_MSG_APPEND_RESPONSE && m->reject);
 }
 
+/* kedge also uses the field in heartbeats and read requests, where etcd ignores it (raft_read.c). */
+static bool has_log_term(const struct raft_message *m)
+{
+    return has_log_position(m) ||
+           ((m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_READ_INDEX) && m->log_term != 0);
+}
+
 static bool has_index(const struct raft_message *m)
 {
     return has_log_position(m) || m->type == RAFT_MSG_READ_INDEX_RESPONSE ||
@@ -284,7 +291,7 @@ size_t raft_message_front(uint8_t out[RAFT_MESSAGE_FRONT_MAX], const struct raft
     if (m->term != 0) {
         n += wire_put_number(out + n, FIELD_TERM, m->term);
     }
-    if (has_log_position(m)) {
+    if (has_log_term(m)) {
         n += wire_put_number(out + n, FIELD_LOG_TERM, m->log_term);
     }
     if (has_index(m)) {

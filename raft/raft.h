@@ -114,8 +114,8 @@ void raft_apply_conf_change_v2(struct raft *r, const struct raft_conf_change_v2 
  * context. The caller chooses the context, and may retry with it, because a request can get lost. A follower asks its
  * leader. The request waits until a leader is known and has committed an entry of its own term. */
 void raft_read_index(struct raft *r, uint64_t context);
-/* Adds bits to the hint of the next read request. They mean nothing to Raft. The heartbeat that confirms reads tells all
- * members the union of their hints in reject_hint, and the leader's last index in `index`. etcd ignores both fields,
+/* Adds bits to the hint of the next read request. They mean nothing to Raft. The leader's next heartbeat tells all
+ * members the union of the hints in reject_hint, and the leader's last index in `index`. etcd ignores both fields,
  * and sends no hints, so 0 stands for all bits. */
 void raft_read_hint(struct raft *r, uint64_t bits);
 

@@ -85,6 +85,9 @@ struct held_message {
     struct raft_message message;
 };
 
+/* In a heartbeat's log_term: it only carries a read hint, and its response would wake the leader for nothing. */
+#define RAFT_HINT_ONLY 1
+
 struct raft {
     uint64_t id;
     uint32_t heartbeat_ms, election_ms, notice_ms;
@@ -129,6 +132,7 @@ struct raft {
      * confirm this leader. `asked` were forwarded to the leader, and have their request ID in .index. */
     struct read_queue held_reads, confirming, asked;
     uint64_t read_hint;       /* the bits that no message has carried yet (raft_read_hint) */
+    bool hint_wanted;         /* a read needed no heartbeat, but the members must still get its hint */
     uint64_t confirmed_reads; /* since this member became the leader */
     uint64_t next_read_id;    /* starts at random, so that a response from before a restart matches no request */
 
@@ -218,6 +222,7 @@ void raft_step_snapshot(struct raft *r, const struct raft_message *m);
 /* raft_quorum.c. The first two return the highest value that a majority has reached, in both halves if joint. */
 uint64_t raft_quorum_match(struct raft *r);
 uint64_t raft_quorum_read_ack(struct raft *r);
+bool raft_quorum_with(const struct raft *r, uint64_t id); /* true if this member and that one are a quorum */
 bool raft_quorum_heard(struct raft *r);
 bool raft_quorum_has_space(struct raft *r); /* a quorum has responded and has free disk space */
 bool raft_quorum_of(struct raft *r, uint64_t (*counts)(const struct raft *r, const struct member *m));

@@ -1,6 +1,7 @@
 /* Quorum calculations (Raft thesis 3.4, 3.5), over both configurations in joint consensus (4.3). Learners do not
  * count. */
 #include "base/canary.h"
+#include "base/check.h"
 #include "raft/raft_impl.h"
 
 /* For the LEARNER_IN_QUORUM canary: wrongly counts a learner with the voters. `values` is in descending order. */
@@ -67,6 +68,18 @@ static uint64_t read_ack_of(const struct raft *r, const struct member *m)
 uint64_t raft_quorum_read_ack(struct raft *r)
 {
     return quorum_value(r, read_ack_of);
+}
+
+static bool pair_is_majority(const struct raft_ids *voters, uint64_t a, uint64_t b)
+{
+    size_t count = (size_t)raft_ids_has(voters, a) + (size_t)raft_ids_has(voters, b);
+    return voters->count == 0 || count > voters->count / 2;
+}
+
+bool raft_quorum_with(const struct raft *r, uint64_t id)
+{
+    CHECK(id != r->id);
+    return pair_is_majority(&r->conf.voters, r->id, id) && pair_is_majority(&r->conf.voters_outgoing, r->id, id);
 }
 
 static uint64_t was_heard(const struct raft *r, const struct member *m)

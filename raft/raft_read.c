@@ -145,8 +145,12 @@ static void forward_to_leader(struct raft *r, struct read_request request)
     }
     const struct raft_entry entry = {.data = request.data};
     raft_forward(r, RAFT_MSG_READ_INDEX, request.from == RAFT_NONE ? r->id : request.from, &entry);
-    r->out[r->out_count - 1].reject_hint = r->read_hint;
+    struct raft_message *m = &r->out[r->out_count - 1];
+    m->reject_hint = r->read_hint;
     r->read_hint = 0;
+    if (request.from == RAFT_NONE) {
+        m->log_term = r->term; /* see confirms_itself */
+    }
     shared_unref(request.data);
 }
 
@@ -197,10 +201,28 @@ void raft_read_hint(struct raft *r, uint64_t bits)
     r->read_hint |= bits;
 }
 
+/* Raft thesis 6.4, step 3, needs a quorum that was still in the leader's term after the read began. A follower's request
+ * proves that for the follower, because it carries the follower's term. With the leader, that is a quorum of three. */
+static bool confirms_itself(struct raft *r, const struct raft_message *m)
+{
+    if (r->role != RAFT_LEADER || m->log_term != r->term || !raft_own_term_committed(r)) {
+        return false;
+    }
+    return raft_quorum_with(r, m->from) || CANARY(READ_WITH_ANY_FOLLOWER);
+}
+
 void raft_step_read_index(struct raft *r, const struct raft_message *m)
 {
+    struct read_request request = {.from = m->from, .data = shared_ref(m->entries[0].data)};
+    if (confirms_itself(r, m)) {
+        raft_read_hint(r, m->reject_hint);
+        r->hint_wanted = true;
+        request.index = r->commit;
+        respond(r, request);
+        return;
+    }
     raft_read_hint(r, m->reject_hint != 0 ? m->reject_hint : UINT64_MAX);
-    route_read(r, (struct read_request){.from = m->from, .data = shared_ref(m->entries[0].data)});
+    route_read(r, request);
 }
 
 void raft_reads_release(struct raft *r)

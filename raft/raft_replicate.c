@@ -13,11 +13,15 @@ static void send_heartbeat(struct raft *r, struct member *m)
         m->sent_commit = out->commit;
     }
     out->reject = raft_quorum_full(r);
-    if (r->confirming.count > 0) { /* Raft thesis 6.4: a response with this context confirms all waiting reads */
+    if (r->heartbeat_wanted && r->confirming.count > 0) {
+        /* Raft thesis 6.4: a response with this context confirms all waiting reads. */
         out->context_len = 8;
         put_le64(out->context, raft_reads_position(r));
+    }
+    if (r->read_hint != 0) {
         out->reject_hint = r->read_hint;
-        out->index = r->read_hint != 0 ? r->log.last : 0;
+        out->index = r->log.last;
+        out->log_term = r->heartbeat_wanted ? 0 : RAFT_HINT_ONLY;
     }
 }
 
@@ -123,14 +127,15 @@ void raft_replicate(struct raft *r)
     if (r->role != RAFT_LEADER) {
         return;
     }
-    r->notice_held = false;
+    bool sends_heartbeats = r->heartbeat_wanted || (r->hint_wanted && r->read_hint != 0);
+    r->hint_wanted = r->notice_held = false;
     for (size_t i = 0; i < r->member_count; i++) {
         struct member *m = &r->members[i];
         if (m->progress.id == r->id) {
             continue;
         }
         progress_time(r, m);
-        if (r->heartbeat_wanted) {
+        if (sends_heartbeats) {
             send_heartbeat(r, m);
         }
         send_appends(r, m);
@@ -140,11 +145,11 @@ void raft_replicate(struct raft *r)
     } else if (r->notice_due_ms == RAFT_NEVER) {
         r->notice_due_ms = r->now_ms + r->notice_ms;
     }
+    if (sends_heartbeats && r->held_reads.count == 0) {
+        r->read_hint = 0;
+    }
     if (r->heartbeat_wanted) {
         r->heartbeat_wanted = false;
-        if (r->held_reads.count == 0) {
-            r->read_hint = 0;
-        }
         r->heartbeat_due_ms = r->heartbeat_due_ms == RAFT_NEVER ? RAFT_NEVER : r->now_ms + r->heartbeat_ms;
     }
 }

@@ -9,6 +9,9 @@ void raft_step_heartbeat(struct raft *r, const struct raft_message *m)
 {
     raft_commit_to(r, m->commit);
     r->quorum_full = m->reject;
+    if (m->log_term == RAFT_HINT_ONLY) {
+        return;
+    }
     struct raft_message *response = raft_message_now(r, RAFT_MSG_HEARTBEAT_RESPONSE, m->from);
     response->reject = r->full;
     response->reject_hint = raft_fitness_encode(r->fitness);
