@@ -1,7 +1,7 @@
 /* Tells the watch hub when a client may be waiting for watch progress (kv/watch/watch_prompt.c).
  *
- * kube-apiserver waits after a linearizable read of its resource's prefix. Any member may serve that read, while another
- * holds the watch. Every member learns the key's slot from a heartbeat (raft_read_hint). */
+ * kube-apiserver waits after a linearizable read of its resource's prefix. Any member may serve that read, while
+ * another holds the watch. Every member learns the key's slot from a heartbeat (raft_read_hint). */
 #include "core/core_impl.h"
 
 void watch_readers_message(struct core *core, const struct raft_message *message)
@@ -21,8 +21,8 @@ void watch_readers_message(struct core *core, const struct raft_message *message
     }
 }
 
-/* kube-apiserver asks for the revision by reading a key that does not exist. A member that was delayed can respond with a
- * newer revision than the heartbeat announced, and must then announce that one too. */
+/* kube-apiserver asks for the revision by reading a key that does not exist. A member that was delayed can respond with
+ * a newer revision than the heartbeat announced, and must then announce that one too. */
 void core_key_missing(struct core *core, struct bytes key)
 {
     unsigned slot = watch_slot(key);

@@ -1,11 +1,11 @@
 /* grpc-go's bandwidth pings, with which it sizes its receive windows.
  *
- * grpc-go sends such a ping after each response or event, unless the last one is still unacknowledged. A ping and its ack
- * cost the server about as much as the response did. The server therefore delays the ack until enough data has gathered
- * for the measurement to matter.
+ * grpc-go sends such a ping after each response or event, unless the last one is still unacknowledged. A ping and its
+ * ack cost the server about as much as the response did. The server therefore delays the ack until enough data has
+ * gathered for the measurement to matter.
  *
- * A delayed ack inflates the client's estimate of the round trip, so its windows can take a few more round trips to grow.
- * Only clients that are close get delayed acks, because for them that time is negligible. */
+ * A delayed ack inflates the client's estimate of the round trip, so its windows can take a few more round trips to
+ * grow. Only clients that are close get delayed acks, because for them that time is negligible. */
 #ifndef GRPC_BANDWIDTH_PING_H
 #define GRPC_BANDWIDTH_PING_H
 

@@ -1,7 +1,7 @@
 /* Encodes and decodes messages between members as raftpb.Message, in etcd 3.7's format. Each type carries exactly the
- * fields in raft.md's table "Message fields", in ascending order, and kedge's hints if it has any. The entries in proposals, read requests and read
- * responses have no term or index. The decoder checks lengths before use, skips unknown fields, nests at most three
- * levels deep, and allocates only in proportion to its input. */
+ * fields in raft.md's table "Message fields", in ascending order, and kedge's hints if it has any. The entries in
+ * proposals, read requests and read responses have no term or index. The decoder checks lengths before use, skips
+ * unknown fields, nests at most three levels deep, and allocates only in proportion to its input. */
 #ifndef RAFT_MESSAGE_H
 #define RAFT_MESSAGE_H
 

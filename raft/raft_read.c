@@ -201,8 +201,9 @@ void raft_read_hint(struct raft *r, uint64_t bits)
     r->read_hint |= bits;
 }
 
-/* Raft thesis 6.4, step 3, needs a quorum that was still in the leader's term after the read began. A follower's request
- * proves that for the follower, because it carries the follower's term. With the leader, that is a quorum of three. */
+/* Raft thesis 6.4, step 3, needs a quorum that was still in the leader's term after the read began. A follower's
+ * request proves that for the follower, because it carries the follower's term. With the leader, that is a quorum of
+ * three. */
 static bool confirms_itself(struct raft *r, const struct raft_message *m)
 {
     if (r->role != RAFT_LEADER || m->log_term != r->term || !raft_own_term_committed(r)) {

@@ -339,8 +339,8 @@ static void create_objects(struct run *r)
     drain(r);
 }
 
-/* Without this, every watch would go to the member that finishes a handshake first. The clients connect a few at a time,
- * because hundreds of TLS handshakes can take longer than --dial-timeout. */
+/* Without this, every watch would go to the member that finishes a handshake first. The clients connect a few at a
+ * time, because hundreds of TLS handshakes can take longer than --dial-timeout. */
 static void connect_clients(struct run *r)
 {
     struct kube *k = &r->k;

@@ -1,5 +1,6 @@
 /* The promise behind Kubernetes' fast GETs: after a read of a resource's prefix on any member, that resource's watch on
- * any member reaches the read's revision without another progress request. The watches of other resources get nothing. */
+ * any member reaches the read's revision without another progress request. The watches of other resources get
+ * nothing. */
 #include "base/random.h"
 #include "tests/support/cluster_fixture.h"
 #include "tests/support/watch_fixture.h"
