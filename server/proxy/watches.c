@@ -21,11 +21,23 @@ static void send_response(struct viewer *viewer, const Etcdserverpb__WatchRespon
     arena_free(&arena);
 }
 
+static void note_sent(struct viewer *viewer, int64_t revision)
+{
+    if (revision > viewer->sent_revision) {
+        viewer->sent_revision = revision;
+    }
+}
+
 void watch_stream_send(struct watcher *w, const Etcdserverpb__WatchResponse *answer, struct shared *events)
 {
     Etcdserverpb__WatchResponse head = *answer;
     w->viewer->header = *answer->header;
     w->viewer->header.base.n_unknown_fields = 0; /* the unknown fields are freed with the response */
+    if (answer->n_events > 0) {
+        note_sent(w->viewer, answer->events[answer->n_events - 1]->kv->mod_revision);
+    } else if (!answer->created && !answer->canceled) {
+        note_sent(w->viewer, answer->header->revision);
+    }
     head.watch_id = w->id;
     head.n_events = 0;
     send_response(w->viewer, &head, events);
@@ -47,13 +59,41 @@ static int64_t choose_id(struct viewer *viewer)
     return viewer->next_id++;
 }
 
+/* A client resumes all of a stream's watches from a progress response. Each watch has an upstream watch of its own, so one
+ * may have passed that revision meanwhile, and a new one may not have reached it. */
+static bool fits_all_watchers(const struct viewer *viewer, int64_t revision)
+{
+    list_each(node, &viewer->watchers)
+    {
+        const struct watcher *w = container_of(node, struct watcher, mine);
+        if (w->begun && w->upstream != NULL && w->next <= revision) {
+            return false;
+        }
+    }
+    return revision >= viewer->sent_revision;
+}
+
+/* If no revision fits the whole stream, each watcher gets a notification of its own. */
 static void answer_progress(struct viewer *viewer)
 {
-    if (viewer->asked == 0) {
-        Etcdserverpb__WatchResponse answer = ETCDSERVERPB__WATCH_RESPONSE__INIT;
-        answer.header = &viewer->progress;
-        answer.watch_id = NO_ID;
+    if (viewer->asked > 0) {
+        return;
+    }
+    Etcdserverpb__WatchResponse answer = ETCDSERVERPB__WATCH_RESPONSE__INIT;
+    answer.header = &viewer->progress;
+    answer.watch_id = NO_ID;
+    if (fits_all_watchers(viewer, viewer->progress.revision)) {
+        note_sent(viewer, viewer->progress.revision);
         send_response(viewer, &answer, NULL);
+        return;
+    }
+    list_each(node, &viewer->watchers)
+    {
+        struct watcher *w = container_of(node, struct watcher, mine);
+        if (w->progressed && w->upstream != NULL) {
+            viewer->progress.revision = w->next - 1;
+            watch_stream_send(w, &answer, NULL);
+        }
     }
 }
 
@@ -98,6 +138,7 @@ void viewer_progressed(struct watcher *w, const Etcdserverpb__ResponseHeader *he
     struct viewer *viewer = w->viewer;
     if (w->asked) {
         w->asked = false;
+        w->progressed = true;
         viewer->asked--;
         if (header->revision < viewer->progress.revision) {
             viewer->progress = *header;

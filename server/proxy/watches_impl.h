@@ -44,6 +44,7 @@ struct viewer {
     struct keymap by_id;  /* of watcher.id_node: those that have begun */
     int64_t next_id;
     Etcdserverpb__ResponseHeader header;   /* the last header sent to the client */
+    int64_t sent_revision;                 /* the highest of any event or progress notification so far */
     size_t asked;                          /* watchers whose progress is awaited */
     Etcdserverpb__ResponseHeader progress; /* the lowest progress reported so far */
 };
@@ -57,7 +58,8 @@ struct watcher {
     int64_t id;
     int64_t next; /* next revision; until created, as the client requested (0 = now) */
     bool begun, progress, prev_kv;
-    bool asked; /* a progress request is pending */
+    bool asked;      /* a progress request is pending */
+    bool progressed; /* the member has responded to one, so `next` is not in the future */
 };
 
 /* --- watches.c ---------------------------------------------------------------------------------------------------- */

@@ -2,6 +2,7 @@
 it, also who comes late, is slow, or has lost its member."""
 
 import queue
+import signal
 import threading
 
 import grpc
@@ -160,7 +161,7 @@ def test_prompt_notifications_arrive_and_never_overtake_events(member, proxy, st
         written.append(stubs.kv.Put(pb.PutRequest(key=b"watched"), timeout=60).header.revision)
         clients[0].progress()
         stubs.kv.Put(pb.PutRequest(key=b"other"), timeout=60)
-        stubs.kv.Range(pb.RangeRequest(key=b"other"), timeout=60)
+        stubs.kv.Range(pb.RangeRequest(key=b"watched"), timeout=60)
         return all(sum(a.watch_id == 0 and not a.events and not a.created for a in list(c.answers)) >= 5 for c in clients)
 
     wait_for("notifications that answer no request", notified, 60)
@@ -171,6 +172,35 @@ def test_prompt_notifications_arrive_and_never_overtake_events(member, proxy, st
             seen += [event.kv.mod_revision for event in answer.events]
             if not answer.events:
                 check_equal("events before a notification", seen, [r for r in written if r <= answer.header.revision])
+
+
+def test_progress_does_not_fall_behind_another_watch_on_the_stream(cluster):
+    """A client resumes all its watches from a progress response, so a low one would repeat events."""
+    followers = cluster.followers()
+    with Proxy(KEDGE, "--endpoints=" + ",".join(member.endpoint for member in followers)) as proxy, Stubs(cluster.leader()) as stubs:
+        client = Watching(proxy, {"key": b"quiet"}).created()
+        slow, fast = sorted(followers, key=at_the_member, reverse=True)
+        watches = 1
+        while at_the_member(fast) == 0:
+            check(watches < 50, "the proxy uses both members")
+            client.create(key=b"busy%d" % watches)
+            watches += 1
+            client.created(watches)
+        slow.process.send_signal(signal.SIGSTOP)
+        try:
+            client.progress()
+            for count in range(1, 4):
+                last = stubs.kv.Put(pb.PutRequest(key=b"busy%d" % (watches - 1)), timeout=60).header.revision
+                wait_for("the event", lambda count=count: len(client.events()) == count, 60)
+        finally:
+            slow.process.send_signal(signal.SIGCONT)
+
+        def progress():
+            return [answer for answer in list(client.answers) if not answer.created and not answer.events]
+
+        wait_for("progress for the busy watch", lambda: any(answer.watch_id in (-1, watches - 1) for answer in progress()), 60)
+        check_equal("its revision", [a.header.revision for a in progress() if a.watch_id in (-1, watches - 1)], [last])
+        check(any(answer.watch_id in (-1, 0) for answer in progress()), "the quiet watch gets progress too")
 
 
 @pytest.mark.quick
