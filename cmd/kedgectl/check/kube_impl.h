@@ -65,7 +65,8 @@ struct kube {
     struct random random;
     uint8_t *noise; /* random bytes; values are slices of them */
     struct kube_server *servers;
-    struct tls *tls; /* shared by all clients; NULL = none */
+    size_t client_count; /* of each API server; below KUBE_CLIENTS, resources share them */
+    struct tls *tls;     /* shared by all clients; NULL = none */
     bool measuring, closing;
     uint64_t writes, calls; /* the number still unfinished */
     struct list retries;    /* of kube_write.node */
@@ -103,6 +104,7 @@ void kube_check_quota(struct kube_server *server, size_t bytes);
 
 /* --- kube_connect.c ----------------------------------------------------------------------------------------------- */
 void kube_connect(struct kube *k); /* creates the API servers and their clients */
+void kube_probe_endpoints(struct kube *k);
 void kube_disconnect(struct kube *k);
 
 /* --- kube_write.c ------------------------------------------------------------------------------------------------- */

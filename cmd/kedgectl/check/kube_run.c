@@ -357,6 +357,7 @@ static void connect_clients(struct run *r)
 static void set_up(struct run *r)
 {
     struct kube *k = &r->k;
+    kube_probe_endpoints(k);
     for (unsigned i = 0; i < k->options->api_servers; i++) {
         kube_request_status(&k->servers[i]);
     }

@@ -159,13 +159,18 @@ static void step(struct load *l)
 
 /* --- running the load --------------------------------------------------------------------------------------------- */
 
-void load_allow_connections(size_t count)
+size_t load_allow_connections(size_t count)
 {
     struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < count + 64) {
-        limit.rlim_cur = limit.rlim_max;
-        setrlimit(RLIMIT_NOFILE, &limit);
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= count + LOAD_OTHER_FILES) {
+        return count;
     }
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit);
+    if (limit.rlim_max >= count + LOAD_OTHER_FILES) {
+        return count;
+    }
+    return limit.rlim_max > LOAD_OTHER_FILES ? limit.rlim_max - LOAD_OTHER_FILES : 0;
 }
 
 static void begin(struct load *l)

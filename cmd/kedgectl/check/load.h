@@ -33,7 +33,8 @@ struct load_result {
  * puts otherwise. */
 struct load_result load_run(struct session *s, const struct load_options *options, struct load_bar *bar);
 
-/* Raises the soft limit on open files if this many connections would exceed it. */
-void load_allow_connections(size_t count);
+#define LOAD_OTHER_FILES 64
+/* Raises the soft limit on open files if this many connections would exceed it. Returns how many of them fit. */
+size_t load_allow_connections(size_t count);
 
 #endif

@@ -74,6 +74,23 @@ def test_it_stops_before_the_quota(member):
     expect_nothing_left(member)
 
 
+def test_it_shares_connections_if_it_may_open_few_files(member):
+    endpoints = ",".join([member.endpoint] * 3)
+    process = begin("prlimit", "--nofile=128:128", KEDGECTL, f"--endpoints={endpoints}", *SMALL, "--duration=1s")
+    _, out, errors = ended(process, 120)
+    report = json.loads(out)
+    check(report["errors"] == 0 and report["writes"] > 0 and report["each_revision_once"], str(report))
+    check("ulimit -n 721" in errors, errors)
+
+
+@pytest.mark.quick
+def test_an_endpoint_that_is_down_fails_the_check(member, tmp_path):
+    process = begin(KEDGECTL, f"--endpoints={member.endpoint},unix://{tmp_path}/down", *SMALL, "--duration=1s")
+    status, out, _ = ended(process, 120)
+    report = json.loads(out)
+    check(status == 1 and "/down" in report["first_error"] and report["writes"] == 0, str(report))
+
+
 @pytest.mark.quick
 def test_a_prefix_with_keys_is_refused(member):
     ctl(member, "put", PREFIX + "mine", "x")
