@@ -167,8 +167,8 @@ int core_propose(struct core *core, struct core_request *request, Etcdserverpb__
 int core_barrier(struct core *core, struct core_request *request);
 /* A barrier before a read that starts at `key`. The members learn of it, and report progress to that key's watches. */
 int core_key_barrier(struct core *core, struct core_request *request, struct bytes key);
-/* Call this when a read after core_key_barrier finds that the key does not exist. */
-void core_key_missing(struct core *core, struct bytes key);
+/* Call this when a read of that one key has run. */
+void core_key_read(struct core *core, struct bytes key, bool found);
 /* Like core_barrier, but only users, roles and permissions are certain to be current. It need not wait for writes. */
 int core_auth_barrier(struct core *core, struct core_request *request);
 

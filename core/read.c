@@ -80,6 +80,12 @@ static bool may_ask(const struct core *core)
     return core->reads.gathering != NULL && core->reads.asked < MAX_ASKED;
 }
 
+static void request_index(struct core *core, const struct core_read_batch *batch)
+{
+    raft_read_hint(core->raft, batch->slots);
+    raft_read_index(core->raft, batch->context);
+}
+
 void read_ask(struct core *core)
 {
     struct core_read_batch *batch = core->reads.gathering;
@@ -98,8 +104,7 @@ void read_ask(struct core *core)
     if (core->reads.check_ms > core->now_ms + CORE_READ_RETRY_MS) {
         core->reads.check_ms = core->now_ms + CORE_READ_RETRY_MS;
     }
-    raft_read_hint(core->raft, batch->slots);
-    raft_read_index(core->raft, batch->context);
+    request_index(core, batch);
 }
 
 void read_answered(struct core *core, const struct raft_read *read)
@@ -131,7 +136,7 @@ void read_ask_again(struct core *core)
         if (!batch->answered && batch->lost) {
             batch->lost = false;
             batch->asked_ms = core->now_ms;
-            raft_read_index(core->raft, batch->context);
+            request_index(core, batch);
         }
     }
 }
@@ -227,7 +232,7 @@ bool read_retry(struct core *core)
             batch->asked_ms = core->now_ms;
             batch->lost = false;
             core->stats.reads_repeated_total++;
-            raft_read_index(core->raft, batch->context);
+            request_index(core, batch);
         }
         if (core->reads.check_ms > batch->asked_ms + CORE_READ_RETRY_MS) {
             core->reads.check_ms = batch->asked_ms + CORE_READ_RETRY_MS;

@@ -6,12 +6,12 @@
 
 void watch_readers_message(struct core *core, const struct raft_message *message)
 {
-    if (message->type != RAFT_MSG_HEARTBEAT || (message->context_len == 0 && message->reject_hint == 0)) {
+    if (message->type != RAFT_MSG_HEARTBEAT || message->context_len == 0) {
         return;
     }
     /* The reader sees what is committed by the time of its response, which can be any entry that exists now. */
     uint64_t slots = message->reject_hint, index = message->index;
-    if (slots == 0) {
+    if (index == 0) { /* the leader runs etcd or an older kedge */
         slots = WATCH_ALL_SLOTS;
         index = raft_status(core->raft).last_index;
     }
@@ -23,12 +23,12 @@ void watch_readers_message(struct core *core, const struct raft_message *message
 
 /* kube-apiserver asks for the revision by reading a key that does not exist. A member that was delayed can respond with
  * a newer revision than the heartbeat announced, and must then announce that one too. */
-void core_key_missing(struct core *core, struct bytes key)
+void core_key_read(struct core *core, struct bytes key, bool found)
 {
     unsigned slot = watch_slot(key);
     uint64_t announced = core->readers.index[slot]; /* 0 in a cluster of one, which sends no heartbeats */
     core->readers.waiting |= UINT64_C(1) << slot;
-    if (announced != 0 && core->applied > announced && !core->stopping) {
+    if (!found && announced != 0 && core->applied > announced && !core->stopping) {
         read_announce(core, key);
     }
 }

@@ -114,9 +114,9 @@ void raft_apply_conf_change_v2(struct raft *r, const struct raft_conf_change_v2 
  * context. The caller chooses the context, and may retry with it, because a request can get lost. A follower asks its
  * leader. The request waits until a leader is known and has committed an entry of its own term. */
 void raft_read_index(struct raft *r, uint64_t context);
-/* Adds bits to the hint of the next read request. They mean nothing to Raft. The leader's next heartbeat tells all
- * members the union of the hints in reject_hint, and the leader's last index in `index`. etcd ignores both fields,
- * and sends no hints, so 0 stands for all bits. */
+/* Adds bits to the hint of the next read request. They mean nothing to Raft. The leader's next heartbeat has a context,
+ * the union of the hints in reject_hint, and the leader's last index in `index`. etcd ignores both fields. A request
+ * from etcd stands for all bits, and so does a heartbeat with a context but no index. */
 void raft_read_hint(struct raft *r, uint64_t bits);
 
 /* Transfers leadership to a voter (Raft thesis 3.10); RAFT_NONE = the best reachable one. A follower forwards the

@@ -215,14 +215,13 @@ static bool confirms_itself(struct raft *r, const struct raft_message *m)
 void raft_step_read_index(struct raft *r, const struct raft_message *m)
 {
     struct read_request request = {.from = m->from, .data = shared_ref(m->entries[0].data)};
+    raft_read_hint(r, m->log_term != 0 ? m->reject_hint : UINT64_MAX);
     if (confirms_itself(r, m)) {
-        raft_read_hint(r, m->reject_hint);
         r->hint_wanted = true;
         request.index = r->commit;
         respond(r, request);
         return;
     }
-    raft_read_hint(r, m->reject_hint != 0 ? m->reject_hint : UINT64_MAX);
     route_read(r, request);
 }
 

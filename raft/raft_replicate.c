@@ -13,15 +13,17 @@ static void send_heartbeat(struct raft *r, struct member *m)
         m->sent_commit = out->commit;
     }
     out->reject = raft_quorum_full(r);
-    if (r->heartbeat_wanted && r->confirming.count > 0) {
-        /* Raft thesis 6.4: a response with this context confirms all waiting reads. */
-        out->context_len = 8;
-        put_le64(out->context, raft_reads_position(r));
+    if (r->confirming.count == 0 && r->read_hint == 0) {
+        return;
     }
-    if (r->read_hint != 0) {
-        out->reject_hint = r->read_hint;
-        out->index = r->log.last;
-        out->log_term = r->heartbeat_wanted ? 0 : RAFT_HINT_ONLY;
+    /* Raft thesis 6.4: a response with this context confirms all waiting reads. kedge 0.3.0 also needs a context to
+     * notice a read. */
+    out->context_len = 8;
+    put_le64(out->context, raft_reads_position(r));
+    out->reject_hint = r->read_hint;
+    out->index = r->log.last;
+    if (!r->heartbeat_wanted) {
+        out->log_term = RAFT_HINT_ONLY;
     }
 }
 

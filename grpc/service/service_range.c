@@ -238,8 +238,8 @@ static bool get(struct range_call *range)
         call_fail(range->call, error);
         return true;
     }
-    if (row.data == NULL && !range->request->serializable) {
-        core_key_missing(range->services->core, key_of(range));
+    if (!range->request->serializable) {
+        core_key_read(range->services->core, key_of(range), row.data != NULL);
     }
     reply_one(range, row);
     return true;

@@ -44,6 +44,10 @@ def get_another_key(stubs):
     stubs.kv.Range(pb.RangeRequest(key=b"another"), timeout=60)
 
 
+def read_in_a_transaction(stubs):
+    stubs.kv.Txn(pb.TxnRequest(success=[pb.RequestOp(request_range=pb.RangeRequest(key=b"another"))]), timeout=60)
+
+
 def conflict(stubs):
     compare = pb.Compare(key=b"other", target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=0)
     put = pb.RequestOp(request_put=pb.PutRequest(key=b"other"))
@@ -63,9 +67,10 @@ def test_a_read_on_any_member_is_followed_by_a_notification(cluster):
 def test_a_read_of_another_key_causes_no_notification(cluster):
     leader, (first, second) = cluster.leader(), cluster.followers()
     for watched, other in (leader, leader), (first, leader), (first, second):
-        # A member's own reads have no key, so they can cause a few.
-        found = unrequested_notifications(60, watched, other, get_another_key, enough=30)
-        check(len(found) < 30, f"{len(found)} notifications on {watched.name} after reads on {other.name}")
+        for read in get_another_key, read_in_a_transaction:
+            # A member that is behind notifies when it reaches the revision of the request, so a few are normal.
+            found = unrequested_notifications(60, watched, other, read, enough=30)
+            check(len(found) < 30, f"{len(found)} notifications on {watched.name} after {read.__name__} on {other.name}")
 
 
 @pytest.mark.flags("--watch-progress=etcd")

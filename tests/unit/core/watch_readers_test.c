@@ -86,7 +86,7 @@ static void on_barrier(struct core_request *barrier, int error, ProtobufCMessage
     (void)response;
     assert_int_equal(error, 0);
     read->revision = kv_revision(read->bed->kv);
-    core_key_missing(read->bed->core, bytes_str("/registry/pods"));
+    core_key_read(read->bed->core, bytes_str("/registry/pods"), false);
 }
 
 /* One read among writes to a third resource. The reading member may be paused while it waits for the read index. */
