@@ -55,22 +55,74 @@ static const char *take_value(struct arena *arena, const char *at, const char **
     return at;
 }
 
-bool env_file_next(struct arena *arena, const char **text, struct env_assignment *out)
+/* Before systemd 254, a backslash in a comment escapes the next character, which can be the end of the line. */
+static const char *skip_comment(const char *at, bool as_before_254)
 {
-    const char *at = *text;
+    while (*at != '\0' && !is_any(*at, LINE_ENDS)) {
+        if (as_before_254 && *at == '\\' && at[1] != '\0') {
+            at++;
+        }
+        at++;
+    }
+    return at;
+}
+
+static const char *end_of_name(const char *name)
+{
+    return name + 1 + strcspn(name + 1, "=" LINE_ENDS);
+}
+
+/* Returns where the next assignment starts, or NULL. */
+static const char *find_assignment(const char *at, bool as_before_254)
+{
     for (at += strspn(at, BLANKS LINE_ENDS); *at != '\0'; at += strspn(at, BLANKS LINE_ENDS)) {
-        const char *name = at;
-        /* As in systemd 254 and later, a backslash does not continue a comment. */
-        at += 1 + strcspn(at + 1, is_any(*at, "#;") ? LINE_ENDS : "=" LINE_ENDS);
-        if (*at == '=') {
-            const char *end = at;
-            while (is_any(end[-1], BLANKS)) {
-                end--;
-            }
-            out->name = arena_printf(arena, "%.*s", (int)(end - name), name);
-            *text = take_value(arena, at + 1, &out->value);
-            return true;
+        if (is_any(*at, "#;")) {
+            at = skip_comment(at, as_before_254);
+        } else if (*end_of_name(at) == '=') {
+            return at;
+        } else {
+            at = end_of_name(at);
         }
     }
-    return false;
+    return NULL;
+}
+
+bool env_file_next(struct arena *arena, const char **text, struct env_assignment *out)
+{
+    const char *name = find_assignment(*text, false);
+    if (name == NULL) {
+        return false;
+    }
+    const char *equals = end_of_name(name), *end = equals;
+    while (is_any(end[-1], BLANKS)) {
+        end--;
+    }
+    out->name = arena_printf(arena, "%.*s", (int)(end - name), name);
+    *text = take_value(arena, equals + 1, &out->value);
+    return true;
+}
+
+static size_t line_number(const char *text, const char *at)
+{
+    size_t line = 1;
+    for (; text < at; text++) {
+        line += *text == '\n';
+    }
+    return line;
+}
+
+const char *env_file_check(struct arena *arena, const char *path, const char *text)
+{
+    const char *at = text, *value;
+    for (const char *name; (name = find_assignment(at, false)) != NULL;) {
+        if (name != find_assignment(at, true)) {
+            return arena_printf(arena,
+                                "%s: line %zu follows a comment that ends with a backslash, so systemd ignores it "
+                                "before version 254 and applies it since. Remove the backslash. If the line is not "
+                                "meant to apply, start it with #",
+                                path, line_number(text, name));
+        }
+        at = take_value(arena, end_of_name(name) + 1, &value);
+    }
+    return NULL;
 }

@@ -105,6 +105,9 @@ static const char *load_for_host(struct loading *l)
     }
     for (const char *const *path = l->source.env_files; *path != NULL && error == NULL; path++) {
         error = site_source_read(l->arena, *path, &text);
+        if (error == NULL) {
+            error = env_file_check(l->arena, *path, text);
+        }
         for (struct env_assignment a; error == NULL && env_file_next(l->arena, &text, &a);) {
             add_variable(l, a.name, a.value);
             error = check_ignored(l, *path, a.name);

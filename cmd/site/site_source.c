@@ -25,6 +25,7 @@ enum { UNIT_FILES = 2 };
 static const char *const unit_files[UNIT_FILES] = {UNIT_CONFIG_DIR "/kedge.env", "/etc/default/kedge"};
 
 struct service {
+    const char *ambiguity;   /* from env_file_check */
     const char *env_file;    /* the last of the unit's files that has a setting, or NULL */
     const char *config_file; /* its ETCD_CONFIG_FILE, or "" */
     bool has_etcd_variables;
@@ -73,6 +74,9 @@ static struct service read_service(struct arena *arena)
     for (size_t i = 0; i < UNIT_FILES && service.error == NULL; i++) {
         const char *text = "";
         service.error = may_exist(unit_files[i]) ? site_source_read(arena, unit_files[i], &text) : NULL;
+        if (service.ambiguity == NULL) {
+            service.ambiguity = env_file_check(arena, unit_files[i], text);
+        }
         for (struct env_assignment a; env_file_next(arena, &text, &a);) {
             const bool is_etcd = strncmp(a.name, "ETCD_", 5) == 0;
             service.has_etcd_variables |= is_etcd && strncmp(a.name, "ETCD_BACKUP_", 12) != 0;
@@ -225,6 +229,10 @@ const char *site_source_choose(struct arena *arena, const struct cli_call *call,
                             "cannot read %s: %s. Run this command on a member's host, as root or as the member's user. "
                             "--%s names another file",
                             out->path, strerror(errno), flag_names[out->kind]);
+    }
+    /* The unit's files decide whether they apply to this configuration file. */
+    if (out->kind == SITE_CONFIG_FILE && service.ambiguity != NULL) {
+        return service.ambiguity;
     }
     return add_env_files(arena, &service, out);
 }

@@ -146,6 +146,7 @@ Kedgepb__SetupFiles *setup_files_parse(struct arena *arena, struct bytes yaml, c
     const char *error = yaml_parse(&file, arena, yaml);
     if (error == NULL) {
         put_map(arena, &settings, "", file.root);
+        error = env_file_check(arena, "kedge.env", environment);
     }
     for (struct env_assignment each; env_file_next(arena, &environment, &each);) {
         put(arena, &variables, each.name, each.value, true);

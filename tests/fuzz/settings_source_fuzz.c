@@ -24,6 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena arena = {0};
     struct static_pod pod;
     const char *text = arena_printf(&arena, "%.*s", (int)size, size == 0 ? "" : (const char *)data);
+    env_file_check(&arena, "file", text);
     for (struct env_assignment a; env_file_next(&arena, &text, &a);) {
         CHECK(*a.name != '\0' && strpbrk(a.name, "\r\n") == NULL);
         check_reads_back(&arena, a.value);

@@ -95,6 +95,13 @@ def test_the_unit_supplies_defaults(member):
         check_result(dry_run_on_host(files | {drop_in: f"[Service]\n{line}\n"}), 1, drop_in, "--env-file")
 
 
+def test_a_comment_that_only_some_versions_of_systemd_continue_is_refused(member):
+    hidden = "# old \\\nETCD_CONFIG_FILE=/etc/m.yaml\n"
+    for files, path in [({"default/kedge": hidden, "m.yaml": config_file(member)}, "/etc/default/kedge"),
+                        ({"kedge/kedge.yaml": config_file(member), "kedge/kedge.env": "# old \\\nA=1\n"}, "/etc/kedge/kedge.env")]:
+        check_result(dry_run_on_host(files), 1, f"{path}: line 2 ", "Remove the backslash")
+
+
 def test_several_sources_need_a_flag(member):
     files = {"kedge/kedge.yaml": config_file(member), "kubernetes/etcd.yaml": manifest(member)}
     result = dry_run_on_host(files, "--config-file=", ETCD_NAME="other", KEDGE_BACKUP_DIR=f"{member.folder}/backups")

@@ -3,6 +3,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
@@ -37,8 +38,34 @@ static void test_assignments_are_read_as_systemd_reads_them(void **state)
     }
 }
 
+/* systemd 252 ignores exactly the assignments on these lines. */
+static void test_an_assignment_after_a_continued_comment_is_ambiguous(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        int line; /* 0 = the file is not ambiguous */
+    } rows[] = {
+        {"# c \\\nA=1\nB=2\n", 2},   {"B='\n'\n#\\\nA=1", 4}, {"# c \\\\\\\nA=1", 2}, {"; c \\\n# d \\\nA=1", 3},
+        {"# c \\\njunk \\\nA=1", 3}, {"# c \\\\\nA=1", 0},    {"# c \\\r\nA=1", 0},   {"# c \\ \nA=1", 0},
+        {"# c \\\n\nA=1", 0},        {"#B=a,\\\n#b\nA=1", 0}, {"junk \\\nA=1", 0},    {"A='\n# c \\\nB=1'\n# c \\", 0},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct arena arena = {0};
+        const char *error = env_file_check(&arena, "f", rows[i].text);
+        const int line = error == NULL ? 0 : atoi(error + strlen("f: line "));
+        if (line != rows[i].line) {
+            fail_msg("%s: expected line %d, got %d", rows[i].text, rows[i].line, line);
+        }
+        arena_free(&arena);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_assignments_are_read_as_systemd_reads_them)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_assignments_are_read_as_systemd_reads_them),
+        cmocka_unit_test(test_an_assignment_after_a_continued_comment_is_ambiguous),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

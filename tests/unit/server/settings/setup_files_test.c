@@ -53,11 +53,21 @@ static void test_the_spelling_of_a_value_does_not_count(void **state)
     arena_free(&arena);
 }
 
+static void test_an_ambiguous_environment_file_is_an_error(void **state)
+{
+    (void)state;
+    struct arena arena = {0};
+    const Kedgepb__SetupFiles *files = setup_files_parse(&arena, bytes_str(TOKEN), "# old \\\nKEY=hush\n");
+    assert_non_null(strstr(files->error, "kedge.env: line 2 "));
+    arena_free(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_secret_is_reported_but_a_changed_one_shows),
         cmocka_unit_test(test_the_spelling_of_a_value_does_not_count),
+        cmocka_unit_test(test_an_ambiguous_environment_file_is_an_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
