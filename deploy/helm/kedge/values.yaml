@@ -4,7 +4,8 @@
 replicas: 3
 # true stops all members and keeps their volumes. A restore starts with this step.
 stopped: false
-# Whether `helm install` creates a cluster. Set it to false to reuse the volumes of an uninstalled release. Upgrades ignore it.
+# Whether `helm install` creates a cluster. Set it to false to reuse the volumes of an uninstalled release.
+# An upgrade creates a cluster only if it adds this chart to a parent chart.
 bootstrap: true
 # The name on the status page. The default is NAMESPACE/NAME.
 clusterName: ""
@@ -40,9 +41,17 @@ extraVolumeMounts: []
 # Whether a member that lost its volume replaces itself. With false, it waits for `kedgectl member replace`.
 replaceLostMembers: true
 
+# docs/reference/chart-dependency.md explains the password.
+auth:
+  # An existing Secret with a password for the user root. The members enable authentication before they serve any client.
+  rootPasswordSecret: ""
+  rootPasswordKey: password
+
 tls:
   # helm: the chart creates a CA and certificates. certManager: cert-manager does. existing: you do. none: plain HTTP.
   source: helm
+  # With false, clients need only the CA and a password, as APISIX does. It needs auth.rootPasswordSecret.
+  requireClientCertificates: true
   # The validity of the member and client certificates, with helm and certManager.
   days: 730
   # More DNS names for the members' certificate, such as that of a load balancer.
@@ -73,7 +82,9 @@ backup:
   # With this default, a release that `helm install` creates also limits the WAL archive, as if the value ended in ",wal=7d".
   # Append such a limit yourself for other values, for `helm template` and for a release of chart 0.3 or earlier.
   keep: last=7,hourly=24,daily=7,weekly=4
-  # Archive the WAL at this interval, such as 30s, for point-in-time recovery.
+  # Archive the WAL at this interval, such as 30s, for point-in-time recovery. 0s turns that off.
+  # If this is empty, a release that `helm install` creates takes 30s, and also flags.backup-compress=zstd.
+  # Set both yourself for `helm template`, for Argo CD and for a release of chart 0.3 or earlier.
   walInterval: ""
   # Public keys from age-keygen. With at least one, backups are encrypted.
   encryptTo: []
@@ -99,6 +110,7 @@ restore:
   # A new value restores a backup, once. It is a label of your choice, such as the date.
   id: ""
   # An s3:// URL, or a path in the backup volume. The default is the latest state in the backup destination.
+  # A path under /var/lib/kedge/ is on the first member's own volume, where data is its data directory.
   from: ""
   # A Secret whose key `identity` holds the private key of encrypted backups.
   identitySecret: ""

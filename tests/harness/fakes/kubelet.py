@@ -69,8 +69,9 @@ class Pod:
             env |= self.data(kind.removesuffix("Ref").lower() + "s", reference["name"], reference.get("optional"))
         for entry in container.get("env", []):
             source = entry.get("valueFrom", {})
-            if reference := source.get("configMapKeyRef"):
-                if reference["key"] in (data := self.data("configmaps", reference["name"], reference.get("optional"))):
+            if reference := source.get("configMapKeyRef") or source.get("secretKeyRef"):
+                kind = "secrets" if "secretKeyRef" in source else "configmaps"
+                if reference["key"] in (data := self.data(kind, reference["name"], reference.get("optional"))):
                     env[entry["name"]] = data[reference["key"]]
             else:
                 field = source.get("fieldRef", {}).get("fieldPath")

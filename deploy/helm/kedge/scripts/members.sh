@@ -2,7 +2,7 @@
 # Brings the cluster's membership in line with MEMBERS, the release's comma-separated NAME=PEER_URL pairs.
 #
 #   check   runs before a change: refuses it if it is unsafe, and removes the members that it drops
-#   grow    adds each missing member as a learner, and promotes it when it has caught up
+#   grow    enables authentication if the release has a password, adds each missing member as a learner, and promotes it when it has caught up
 #   wait    waits until every member is a healthy voter
 #
 # check compares with the installed release at run time, because Argo CD renders the chart without access to the cluster.
@@ -17,8 +17,23 @@ refuse() {
     exit 1
 }
 
+# Waiting does not help if the cluster refuses the credentials.
+try_list() {
+    list=$(kedgectl member list 2>&1) && return
+    echo "$list" >&2
+    case ${ROOT_PASSWORD_SOURCE+password}:$list in
+    password:*"authentication failed"* | password:*"user name is empty"*)
+        refuse "$ROOT_PASSWORD_SOURCE does not have the password of the cluster's user root." \
+            "Put that password there, or see \"Change the password\" in the chart's reference." ;;
+    *"user name is empty"*)
+        refuse "The cluster has authentication enabled, but this release has no password." \
+            "Set auth.rootPasswordSecret. To open the cluster instead, first run: kedgectl auth disable" ;;
+    esac
+    return 1
+}
+
 read_list() {
-    until list=$(kedgectl member list); do sleep 1; done
+    until try_list; do sleep 1; done
 }
 
 # The functions below take NAME=PEER_URL pairs.
@@ -106,8 +121,10 @@ check() {
     fi
     [ "${INSTALLED%%,*}" = "${MEMBERS%%,*}" ] || refuse "Turning TLS on or off changes the peer URLs, which only a restore can do."
     [ -n "${STOPPED-}" ] || check_certificates
+    # The change itself may create the Secret.
+    [ -z "${ROOT_PASSWORD_SOURCE-}" ] || [ -z "${ETCDCTL_PASSWORD+set}" ] || check_password
     # The Service may still route to a member that has just failed.
-    if list=$(kedgectl member list || kedgectl member list || kedgectl member list); then
+    if try_list || try_list || try_list; then
         # shellcheck disable=SC2086 # one argument per member
         refuse_members_except $wanted $surplus
         shrink
@@ -126,6 +143,11 @@ has_pod() {
 
 # Helm does not delete the Job of a failed upgrade. It must not add members that a later revision does not run.
 grow() {
+    # The members enable authentication only once, and an operator may have disabled it since.
+    if [ -n "${ROOT_PASSWORD_SOURCE-}" ]; then
+        check_password
+        until try_to_enable_auth; do sleep 1; done
+    fi
     for member in $wanted; do
         while read_list && ! id_of "$member" >/dev/null; do
             { has_pod "$member" && kedgectl member add "${member%%=*}" --learner --peer-urls "${member#*=}"; } || sleep 1
@@ -141,6 +163,11 @@ grow() {
 }
 
 wait_for_members() {
+    if [ -n "${ROOT_PASSWORD_SOURCE-}" ]; then
+        check_password
+        echo "Waiting until authentication is enabled."
+        until [ "$(auth_status)" = true ]; do sleep 1; done
+    fi
     for member in $wanted; do
         echo "Waiting for ${member%%=*}."
         # shellcheck disable=SC2086 # one argument per member

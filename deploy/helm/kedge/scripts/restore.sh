@@ -15,8 +15,10 @@ if [ "${RESTORE_TOKEN%-*}" != "$RESTORE_ID" ] || [ "${FINISHED-none}" = "${ATTEM
 fi
 
 # The restore may have finished although Helm timed out. A volume that was lost since then is filled by the cluster.
+# A cluster that refuses the password is running too.
 has_lost_its_volume() {
-    [ ! -e data ] && ETCDCTL_ENDPOINTS=$CLUSTER_ENDPOINT kedgectl member list 2>/dev/null | grep -qF ", started, $POD_NAME, "
+    [ ! -e data ] && ETCDCTL_ENDPOINTS=$CLUSTER_ENDPOINT kedgectl member list 2>&1 |
+        grep -qF -e ", started, $POD_NAME, " -e "authentication failed" -e "user name is empty"
 }
 
 is_added() {
@@ -41,7 +43,9 @@ echo "$RESTORE_TOKEN" >restoring/restored-as
 # start.sh reads these two.
 touch restoring/restore-unfinished
 echo "$RESTORE_TOKEN" >>restores
-sync restoring/restored-as restoring restores
+# The restored data may have authentication disabled (auth.sh).
+rm -f auth-enabled
+sync restoring/restored-as restoring restores .
 
 trap '' TERM
 [ ! -e data ] || mv -T data "data.before-$RESTORE_TOKEN"

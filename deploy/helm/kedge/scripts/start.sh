@@ -50,4 +50,9 @@ if [ "$ETCD_INITIAL_CLUSTER_STATE" = existing ] && [ ! -e "$VOLUME/data" ]; then
         sleep 2
     done
 fi
+if [ -n "${ROOT_PASSWORD_SOURCE-}" ]; then
+    require_auth "$@"
+else
+    rm -f "$VOLUME/auth-enabled"
+fi
 exec kedge "$@"

@@ -1,3 +1,7 @@
+{{/*
+A parent chart may call kedge.name, the name of the client Service, and kedge.endpoint, its URL. Their argument is .Subcharts.kedge, or
+.Subcharts.ALIAS. Names and selectors ignore the alias, because those of an existing release cannot change.
+*/}}
 {{- define "kedge.name" -}}
 {{- .Values.fullnameOverride | default (ternary .Release.Name (printf "%s-kedge" .Release.Name) (contains "kedge" .Release.Name)) -}}
 {{- end -}}
@@ -87,12 +91,27 @@ labels:
 {{- dig "metadata" "annotations" "kedge/installed" "{}" $set -}}
 {{- end -}}
 
-{{/*
-"true" if this release is certainly new, so that it can take new defaults. `helm template` cannot tell a new release from an existing
-one: its lookup returns nothing, not even an empty list.
-*/}}
+{{/* Not empty if lookup works. In `helm template` it returns nothing, not even an empty list. */}}
+{{- define "kedge.seesCluster" -}}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end -}}
+{{- end -}}
+
+{{/* Not empty in an install, and in the upgrade that adds this chart to a parent. Any trace of an earlier cluster rules out the latter. */}}
+{{- define "kedge.isInstall" -}}
+{{- if .Release.IsInstall -}}
+true
+{{- else if include "kedge.seesCluster" . -}}
+{{- $traces := list (include "kedge.installed" . | fromJson) (include "kedge.finished" .) -}}
+{{- range $i := until 7 -}}
+{{- $traces = append $traces (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" (include "kedge.name" $) $i)) -}}
+{{- end -}}
+{{- if not (compact $traces) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* "true" if this release is certainly new, so that it can take new defaults. `helm template` cannot tell. */}}
 {{- define "kedge.isNew" -}}
-{{- if and .Release.IsInstall .Values.bootstrap (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}true{{ end -}}
+{{- if and (include "kedge.isInstall" .) .Values.bootstrap (include "kedge.seesCluster" .) }}true{{ end -}}
 {{- end -}}
 
 {{/* The value `storage` with a size, as JSON. Kubernetes cannot change the size of an existing release, whose default was 8Gi. */}}
@@ -102,10 +121,10 @@ one: its lookup returns nothing, not even an empty list.
 {{- dict "size" $size "className" .Values.storage.className | toJson -}}
 {{- end -}}
 
-{{/* "true" if the release was created with a limit for its WAL archive. An existing release must keep what it keeps today. */}}
-{{- define "kedge.limitsWAL" -}}
+{{/* "true" if the release was created with the backup defaults of `kedgeutl init`. An older release keeps its behavior. */}}
+{{- define "kedge.newBackupDefaults" -}}
 {{- with include "kedge.installed" . | fromJson -}}
-{{- if .limitsWAL }}true{{ end -}}
+{{- if .newBackupDefaults }}true{{ end -}}
 {{- else -}}
 {{- include "kedge.isNew" . -}}
 {{- end -}}
@@ -116,7 +135,33 @@ one: its lookup returns nothing, not even an empty list.
 {{- $keep := include "kedge.text" .Values.backup.keep -}}
 {{- $isOld := regexMatch "^v?0\\.[0-3]\\." (include "kedge.text" .Values.image.tag) -}}
 {{- $keep -}}
-{{- if and (eq $keep "last=7,hourly=24,daily=7,weekly=4") (include "kedge.limitsWAL" .) (not $isOld) }},wal=7d{{ end -}}
+{{- if and (eq $keep "last=7,hourly=24,daily=7,weekly=4") (include "kedge.newBackupDefaults" .) (not $isOld) }},wal=7d{{ end -}}
+{{- end -}}
+
+{{/* The value of --backup-log, if any. */}}
+{{- define "kedge.walInterval" -}}
+{{- if .Values.backup.walInterval -}}
+{{- .Values.backup.walInterval -}}
+{{- else if and (include "kedge.backupDir" .) (include "kedge.newBackupDefaults" .) -}}
+30s
+{{- end -}}
+{{- end -}}
+
+{{/* The Secret with the root password, if any. `helm upgrade --reuse-values` of an older release lacks `auth`. */}}
+{{- define "kedge.passwordSecret" -}}
+{{- (.Values.auth).rootPasswordSecret | default "" -}}
+{{- end -}}
+
+{{/* Not empty if the client port requires a certificate. */}}
+{{- define "kedge.requiresClientCertificates" -}}
+{{- if and (ne .Values.tls.source "none") (dig "requireClientCertificates" true .Values.tls) }}true{{ end -}}
+{{- end -}}
+
+{{/* A script, after the functions that it needs for the password. The argument is (list ROOT FILE). */}}
+{{- define "kedge.script" -}}
+{{- $ := first . -}}
+{{- if include "kedge.passwordSecret" $ }}{{ $.Files.Get "scripts/auth.sh" }}{{ end -}}
+{{- $.Files.Get (printf "scripts/%s" (last .)) | trim -}}
 {{- end -}}
 
 {{/* The data of one of the ConfigMaps in templates/bootstrap.yaml, as JSON. The argument is (list ROOT NAME_SUFFIX). */}}
@@ -172,6 +217,12 @@ one: its lookup returns nothing, not even an empty list.
 {{- toJson .Values.generatedCA -}}
 {{- end -}}
 
+{{/* Not empty if restore.from is a path in the backup volume, and not in a bucket or on the first member's own volume. */}}
+{{- define "kedge.restoresFromBackupVolume" -}}
+{{- $from := .Values.restore.from -}}
+{{- if and $from (not (hasPrefix "s3://" $from)) (not (hasPrefix "/var/lib/kedge/" $from)) }}true{{ end -}}
+{{- end -}}
+
 {{/* A hash of the values that choose the backup to restore. */}}
 {{- define "kedge.restoreSource" -}}
 {{- omit .Values.restore "id" "identitySecret" | toJson | sha256sum | trunc 8 -}}
@@ -219,6 +270,14 @@ httpGet: {path: {{ index . 2 }}, port: metrics}
 - {name: ETCDCTL_CACERT, value: /etc/kedge/admin/ca.crt}
 - {name: ETCDCTL_CERT, value: /etc/kedge/admin/tls.crt}
 - {name: ETCDCTL_KEY, value: /etc/kedge/admin/tls.key}
+{{- end }}
+{{- with include "kedge.passwordSecret" (first .) }}
+{{- $key := (first $).Values.auth.rootPasswordKey | default "password" }}
+- {name: ROOT_PASSWORD_SOURCE, value: {{ printf "The key %s of the Secret %s" $key . | quote }}}
+- {name: ETCDCTL_USER, value: root}
+# It is optional so that the members can restart without the Secret.
+- name: ETCDCTL_PASSWORD
+  valueFrom: {secretKeyRef: {name: {{ quote . }}, key: {{ quote $key }}, optional: true}}
 {{- end }}
 {{- end -}}
 
@@ -273,7 +332,7 @@ template:
           - /bin/sh
           - -c
           - |
-            {{- $.Files.Get "scripts/members.sh" | trim | nindent 12 }}
+            {{- include "kedge.script" (list $ "members.sh") | nindent 12 }}
           - members.sh
           - {{ last . }}
         env:

@@ -11,18 +11,19 @@ Neither hook runs in a rollback, which must not repeat a restore.
 A third hook, NAME-restores, records each restore.id that was used. The StatefulSet has the same record, but a rollback resets it.
 */ -}}
 {{- $restoring := include "kedge.restoring" . }}
+{{- $isInstall := include "kedge.isInstall" . }}
 {{- $id := include "kedge.text" .Values.restore.id }}
 {{- $finished := include "kedge.finished" . }}
 {{- /* The restore that an earlier revision started and did not finish, if there is one. */}}
 {{- $pending := include "kedge.record" (list . "-bootstrap") | fromJson }}
-{{- if or .Release.IsInstall (not $pending.RESTORE_TOKEN) (eq (get $pending "ATTEMPT") $finished) }}{{ $pending = dict }}{{ end }}
+{{- if or $isInstall (not $pending.RESTORE_TOKEN) (eq (get $pending "ATTEMPT") $finished) }}{{ $pending = dict }}{{ end }}
 {{- $attempt := "" }}
 {{- $token := "" }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "kedge.metadata" (list . "-bootstrap") | nindent 2 }}
-{{- if or $restoring (and .Release.IsInstall .Values.bootstrap) }}
+{{- if or $restoring (and $isInstall .Values.bootstrap) }}
   {{- $attempt = include "kedge.attempt" . }}
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
@@ -63,7 +64,7 @@ data:
   FINISHED_TOKEN: {{ quote . }}
   {{- end }}
 {{- end }}
-{{- if or $restoring .Release.IsInstall }}
+{{- if or $restoring $isInstall }}
 ---
 apiVersion: v1
 kind: ConfigMap

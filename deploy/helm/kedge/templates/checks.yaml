@@ -8,6 +8,12 @@
 {{- fail (printf "the name %s must start with a letter and have at most 40 letters, digits and dashes: set fullnameOverride" $name) }}
 {{- end }}
 
+{{- /* All charts of a release share the map .Release. */}}
+{{- if hasKey .Release "HasKedge" }}
+{{- fail "this release has the kedge chart twice, and each Service would select the members of both: install one as a release of its own" }}
+{{- end }}
+{{- $_ := set .Release "HasKedge" true }}
+
 {{- if and (not (kindIs "string" .Values.image.tag)) (contains "." (toJson .Values.image.tag)) }}
 {{- fail "put image.tag in quotes: YAML reads a tag such as 1.10 as the number 1.1" }}
 {{- end }}
@@ -25,6 +31,18 @@
 {{- if eq (dig "metadata" "annotations" "helm.sh/resource-policy" "" $ca) "keep" }}
 {{- fail (printf "cert-manager cannot create a new CA while the Secret %s-ca has the chart's: stop the cluster, and delete that Secret" $name) }}
 {{- end }}
+{{- end }}
+
+{{- if include "kedge.passwordSecret" . }}
+{{- range .Values.env }}
+{{- if has .name (list "ETCDCTL_USER" "ETCDCTL_PASSWORD") }}
+{{- fail (printf "auth.rootPasswordSecret sets %s: remove it from env" .name) }}
+{{- end }}
+{{- end }}
+{{- else if and (ne .Values.tls.source "none") (not (include "kedge.requiresClientCertificates" .)) }}
+{{- fail "tls.requireClientCertificates=false needs auth.rootPasswordSecret, or anyone could read and change all data" }}
+{{- else if ne ((.Values.auth).rootPasswordKey | default "password") "password" }}
+{{- fail "auth.rootPasswordKey needs auth.rootPasswordSecret" }}
 {{- end }}
 
 {{- if and (eq $backup.destination "bucket") (not $backup.bucket.url) }}
@@ -47,8 +65,8 @@
 {{- if and (not $restore.from) (eq $backup.destination "none") }}
 {{- fail "restore.id needs a backup.destination or restore.from" }}
 {{- end }}
-{{- if and $restore.from (not (hasPrefix "s3://" $restore.from)) (not (include "kedge.hasBackupVolume" .)) }}
-{{- fail "restore.from must be an s3:// URL unless backup.destination is volume or backup.cronJob.enabled is true" }}
+{{- if and (include "kedge.restoresFromBackupVolume" .) (not (include "kedge.hasBackupVolume" .)) }}
+{{- fail "restore.from must be an s3:// URL or a path under /var/lib/kedge/, unless backup.destination is volume or backup.cronJob.enabled is true" }}
 {{- end }}
 {{- else if or $restore.from $restore.at $restore.backup $restore.lineage }}
 {{- fail "restore.from, restore.at, restore.backup and restore.lineage need restore.id" }}

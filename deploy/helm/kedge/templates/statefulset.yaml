@@ -7,7 +7,7 @@
 {{- $backup := .Values.backup }}
 {{- $restore := .Values.restore }}
 {{- $restoreID := include "kedge.text" $restore.id }}
-{{- $restoreMountsBackups := or (eq $backup.destination "volume") (and $restore.from (not (hasPrefix "s3://" $restore.from))) }}
+{{- $restoreMountsBackups := or (eq $backup.destination "volume") (include "kedge.restoresFromBackupVolume" .) }}
 {{- $restores := include "kedge.restores" . | fromJson }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -15,7 +15,7 @@ metadata:
   {{- include "kedge.metadata" (list . "") | nindent 2 }}
   annotations:
     # The next upgrade compares its values with these.
-    kedge/installed: {{ dict "replicas" .Values.replicas "tls" .Values.tls.source "storage" (include "kedge.storage" . | fromJson) "restores" $restores "limitsWAL" (not (empty (include "kedge.limitsWAL" .))) | toJson | quote }}
+    kedge/installed: {{ dict "replicas" .Values.replicas "tls" .Values.tls.source "storage" (include "kedge.storage" . | fromJson) "restores" $restores "newBackupDefaults" (not (empty (include "kedge.newBackupDefaults" .))) | toJson | quote }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ ternary 0 .Values.replicas .Values.stopped }}
@@ -71,7 +71,7 @@ spec:
               {{- .Files.Get "scripts/restore.sh" | trim | nindent 14 }}
             - restore.sh
           args:
-            {{- if hasPrefix "s3://" $restore.from }}
+            {{- if and $restore.from (not (include "kedge.restoresFromBackupVolume" .)) }}
             - {{ quote $restore.from }}
             {{- else if $restore.from }}
             - {{ printf "/backup/%s" $restore.from | quote }}
@@ -85,6 +85,10 @@ spec:
             {{- end }}
             {{- if $restore.allowIncomplete }}
             - --allow-incomplete
+            {{- end }}
+            {{- if include "kedge.passwordSecret" . }}
+            # The backup may have another root password. The member sets the Secret's before it serves.
+            - --disable-auth
             {{- end }}
             {{- if $restore.identitySecret }}
             - --identity=/etc/kedge/identity/identity
@@ -126,7 +130,7 @@ spec:
             - /bin/sh
             - -c
             - |
-              {{- .Files.Get "scripts/start.sh" | trim | nindent 14 }}
+              {{- include "kedge.script" (list . "start.sh") | nindent 14 }}
             - start.sh
           args:
             - --name=$(POD_NAME)
@@ -142,8 +146,10 @@ spec:
             {{- range list "" "peer-" }}
             - --{{ . }}cert-file=/etc/kedge/member/tls.crt
             - --{{ . }}key-file=/etc/kedge/member/tls.key
+            {{- if or . (include "kedge.requiresClientCertificates" $) }}
             - --{{ . }}trusted-ca-file=/etc/kedge/member/ca.crt
             - --{{ . }}client-cert-auth
+            {{- end }}
             {{- end }}
             # The common name keeps clients off the peer port. Reverse DNS cannot, because it lags behind a pod's address.
             - {{ printf "--peer-cert-allowed-cn=%s" (include "kedge.memberCommonName" .) | quote }}
@@ -154,14 +160,18 @@ spec:
             - {{ printf "--backup-schedule=%s" $backup.schedule | quote }}
             - --backup-keep={{ include "kedge.backupKeep" $ }}
             {{- end }}
-            {{- with $backup.walInterval }}
+            {{- with include "kedge.walInterval" . }}
             - --backup-log={{ . }}
             {{- end }}
             {{- with $backup.encryptTo }}
             - --backup-encrypt={{ join "," . }}
             {{- end }}
             {{- /* A new member that cannot be scheduled must not take the only place for a learner. */}}
-            {{- range $flag, $value := merge (dict) .Values.flags (dict "max-learners" 2) }}
+            {{- $defaults := dict "max-learners" 2 }}
+            {{- if and (include "kedge.backupDir" .) (include "kedge.newBackupDefaults" .) }}
+            {{- $_ := set $defaults "backup-compress" "zstd" }}
+            {{- end }}
+            {{- range $flag, $value := merge (dict) .Values.flags $defaults }}
             - {{ printf "--%s=%s" $flag (include "kedge.text" $value) | quote }}
             {{- end }}
           env:
