@@ -386,28 +386,6 @@ static const char backup_now_about[] =
     "in progress. There is no timeout unless you set --command-timeout. If you interrupt this command, a backup that\n"
     "has started continues on the server.";
 
-static const char snapshot_save_about[] =
-    "The snapshot is written to FILE.part, checked against the server's checksum,\n"
-    "validated page by page and synced to disk. Only then is it renamed to FILE,\n"
-    "replacing any existing file. Only the owner can read the file.\n"
-    "\n"
-    "If the save fails or is interrupted (an error, a full disk, SIGINT, SIGTERM),\n"
-    "FILE.part is removed. After SIGKILL or a crash it remains, and the next save to\n"
-    "FILE overwrites it. A second, concurrent save to FILE is rejected.\n"
-    "\n"
-    "If FILE is a symbolic link, the link is kept and its target is replaced.\n"
-    "Standard output (-, /dev/stdout), named pipes and devices receive the snapshot\n"
-    "as a stream. For these, only the checksum is verified, and the output is a valid\n"
-    "snapshot only if the command succeeds.\n"
-    "\n"
-    "s3://BUCKET/PREFIX/FILE uploads the snapshot to object storage. The object is\n"
-    "read back, and removed if verification fails. The region and credentials come\n"
-    "from the environment.\n"
-    "\n"
-    "A snapshot comes from one member. With several --endpoints, kedgectl picks an\n"
-    "up-to-date member, preferably not the leader, and logs its choice to standard\n"
-    "error. There is no timeout unless you set --command-timeout.";
-
 static const char lock_about[] =
     "Waits for the lock, prints its key and holds it until interrupted. If a command is given, runs it while holding\n"
     "the lock and exits with its exit status. The command has ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment.\n"
@@ -523,8 +501,8 @@ static const struct cli_command commands[] = {
          "Restore a snapshot to a new data directory (same as kedgeutl)", commands_restore_about,
          commands_restore_flags,
          verb_snapshot_restore),
-    VERB("snapshot save", "<filename>", "Save a snapshot to a file or to S3", snapshot_save_about, NULL,
-         verb_snapshot_save),
+    VERB("snapshot save", "<filename>", "Save a snapshot to a file or to S3", snapshot_save_about,
+         snapshot_save_flags, verb_snapshot_save),
     VERB("snapshot status", "<filename>", "Show the status of a snapshot file (same as kedgeutl)", NULL,
          commands_status_flags,
          verb_snapshot_status),

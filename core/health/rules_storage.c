@@ -4,6 +4,7 @@
 #include "base/text/human.h"
 #include "core/health/flood.h"
 #include "core/quorum.h"
+#include "kv/cluster/alarm.h"
 #include "kv/rpc.pb-c.h"
 #include "kv/usage/traffic.h"
 #include <inttypes.h>
@@ -179,12 +180,31 @@ static void check_differences(struct report *report)
         "member replace for it; a copy of the wrong member is wrong too");
 }
 
+/* Whether every CORRUPT alarm is that of `kedgectl snapshot save --freeze`. */
+static bool is_only_frozen(const struct cluster_view *view)
+{
+    view_each(reporter, view)
+    {
+        for (size_t i = 0; i < reporter->vitals->n_alarms; i++) {
+            const Kedgepb__Alarm *alarm = reporter->vitals->alarms[i];
+            if (alarm->type == ETCDSERVERPB__ALARM_TYPE__CORRUPT && alarm->member != ALARM_FREEZE_ID) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 void check_integrity(struct report *report)
 {
     const struct cluster_view *view = report->view;
     struct member_set members;
     const char *names = alarmed_members(view, ETCDSERVERPB__ALARM_TYPE__CORRUPT, &members);
-    if (names != NULL) {
+    if (names != NULL && is_only_frozen(view)) {
+        report_finding(report, FINDING_CORRUPT_ALARM, members,
+                       "Writes are rejected: kedgectl snapshot save --freeze has frozen the cluster (CORRUPT alarm).",
+                       "unless another cluster has taken over its data, run kedgectl alarm disarm");
+    } else if (names != NULL) {
         report_finding(
             report, FINDING_CORRUPT_ALARM, members,
             view_printf(view, "Writes are rejected: %s's data differs from the other members' (CORRUPT alarm).", names),

@@ -8,6 +8,9 @@
 
 struct kv;
 
+/* The member ID in the CORRUPT alarm of `kedgectl snapshot save --freeze`: "frozen" in ASCII. */
+#define ALARM_FREEZE_ID UINT64_C(0x66726f7a656e)
+
 struct alarm {
     uint64_t member_id;
     int32_t type; /* Etcdserverpb__AlarmType; etcd accepts any number */

@@ -7,6 +7,7 @@
 #include "base/text/human.h"
 #include "cmd/common/output/progress.h"
 #include "cmd/common/session.h"
+#include "cmd/kedgectl/snapshot/freeze.h"
 #include "cmd/kedgectl/snapshot/save_bucket.h"
 #include "cmd/kedgectl/snapshot/save_file.h"
 #include "cmd/kedgectl/snapshot/snapshot_source.h"
@@ -277,6 +278,39 @@ static void finish(struct save *s)
 
 /* --- the command -------------------------------------------------------------------------------------------------- */
 
+const char snapshot_save_about[] = "The snapshot is written to FILE.part, checked against the server's checksum,\n"
+                                   "validated page by page and synced to disk. Only then is it renamed to FILE,\n"
+                                   "replacing any existing file. Only the owner can read the file.\n"
+                                   "\n"
+                                   "If the save fails or is interrupted (an error, a full disk, SIGINT, SIGTERM),\n"
+                                   "FILE.part is removed. After SIGKILL or a crash it remains, and the next save to\n"
+                                   "FILE overwrites it. A second, concurrent save to FILE is rejected.\n"
+                                   "\n"
+                                   "If FILE is a symbolic link, the link is kept and its target is replaced.\n"
+                                   "Standard output (-, /dev/stdout), named pipes and devices receive the snapshot\n"
+                                   "as a stream. For these, only the checksum is verified, and the output is a valid\n"
+                                   "snapshot only if the command succeeds.\n"
+                                   "\n"
+                                   "s3://BUCKET/PREFIX/FILE uploads the snapshot to object storage. The object is\n"
+                                   "read back, and removed if verification fails. The region and credentials come\n"
+                                   "from the environment.\n"
+                                   "\n"
+                                   "A snapshot comes from one member. With several --endpoints, kedgectl picks an\n"
+                                   "up-to-date member, preferably not the leader, and logs its choice to standard\n"
+                                   "error. There is no timeout unless you set --command-timeout.\n"
+                                   "\n"
+                                   "--freeze is for a move to another cluster. It first raises a CORRUPT alarm that\n"
+                                   "names no member. etcd and kedge then serve reads, but refuse changes to keys and\n"
+                                   "leases, also after a restart, so the snapshot has every acknowledged write.\n"
+                                   "Users and roles can still change. Health checks fail. `kedgectl alarm disarm`\n"
+                                   "ends the freeze. A kedge cluster that is restored from the snapshot clears the\n"
+                                   "alarm itself; an etcd cluster needs that command.";
+
+const struct cli_flag snapshot_save_flags[] = {
+    {"freeze", 0, CLI_BOOL, "false", NULL, false, "first make the cluster refuse writes, until `alarm disarm`"},
+    {0},
+};
+
 static struct progress *progress_now;
 
 static void last_words(void)
@@ -319,6 +353,13 @@ static const char *save(struct save *s, const char *path)
     if (s->error != NULL) {
         return s->error;
     }
+    /* A destination that cannot be opened must not cost the cluster its writes. */
+    const bool freezes = cli_bool(s->session->call, "freeze");
+    s->error = freezes ? freeze_cluster(s->session) : NULL;
+    if (s->error != NULL) {
+        end(s);
+        return s->error;
+    }
     if (s->file.part != NULL) {
         log_info("created temporary db file", log_str("path", s->file.part));
         s->check = stream_check_new();
@@ -338,6 +379,9 @@ static const char *save(struct save *s, const char *path)
     buffer_free(&s->waiting);
     if (s->error == NULL) {
         report_saved(s, clock_monotonic_ns() - begun_ns);
+    } else if (freezes) {
+        return arena_printf(s->arena, "%s; the cluster is frozen: save again, or run \"kedgectl alarm disarm\"",
+                            s->error);
     }
     return s->error;
 }

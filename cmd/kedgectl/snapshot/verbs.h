@@ -4,6 +4,9 @@
 
 #include "base/cli/cli.h"
 
+extern const char snapshot_save_about[];
+extern const struct cli_flag snapshot_save_flags[];
+
 cli_run verb_snapshot_save, verb_snapshot_status, verb_snapshot_restore;
 
 #endif
