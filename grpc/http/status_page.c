@@ -49,6 +49,7 @@ static void add_clients(struct status_page *page)
     activity_report(page->services, &page->arena, MOST_ROWS, &activity);
     overview->clients = activity.clients;
     overview->n_clients = activity.n_clients;
+    overview->client_hosts = activity_client_hosts(page->services, &page->arena, MOST_ROWS, &overview->n_client_hosts);
     overview->watches = activity.watches;
     overview->n_watches = activity.n_watches;
     for (size_t i = 0; i < overview->n_clients; i++) {
@@ -102,7 +103,7 @@ static Kedgepb__Overview without_names(const Kedgepb__Overview *all, struct aren
 {
     Kedgepb__Overview copy = *all;
     copy.restricted = true;
-    copy.n_groups = copy.n_clients = copy.n_watches = 0;
+    copy.n_groups = copy.n_clients = copy.n_client_hosts = copy.n_watches = 0;
     copy.members = arena_alloc(arena, (all->n_members + 1) * sizeof *copy.members);
     for (size_t i = 0; i < all->n_members; i++) {
         Kedgepb__MemberOverview *member = copy.members[i] = arena_alloc(arena, sizeof *member);

@@ -487,15 +487,17 @@ static void print_groups(struct paper *p, const Kedgepb__Overview *o)
 
 static void print_clients(struct paper *p, const Kedgepb__Overview *o)
 {
-    static const char *const headings[] = {"client", "certificate", "calls/s", "sent/s", "open streams"};
-    begin_table(p, headings, 5);
-    for (size_t i = 0; i < o->n_clients; i++) {
+    static const char *const headings[] = {"client", "certificate", "connections", "calls/s", "sent/s", "open streams"};
+    begin_table(p, headings, 6);
+    for (size_t i = 0; i < o->n_client_hosts; i++) {
+        const Kedgepb__Client *c = o->client_hosts[i];
         const char **cells = row(p);
-        cells[0] = o->clients[i]->address;
-        cells[1] = o->clients[i]->common_name;
-        cells[2] = number(p, o->clients[i]->calls_per_s);
-        cells[3] = human_bytes(&p->arena, (uint64_t)o->clients[i]->bytes_per_s);
-        cells[4] = arena_printf(&p->arena, "%" PRIu64, o->clients[i]->streams);
+        cells[0] = c->address;
+        cells[1] = c->common_name;
+        cells[2] = c->connections == 0 ? "" : arena_printf(&p->arena, "%" PRIu64, c->connections);
+        cells[3] = number(p, c->calls_per_s);
+        cells[4] = human_bytes(&p->arena, (uint64_t)c->bytes_per_s);
+        cells[5] = arena_printf(&p->arena, "%" PRIu64, c->streams);
     }
     end_table(p, "Clients of this member");
 }

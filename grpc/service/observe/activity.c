@@ -1,6 +1,7 @@
 /* Ranks this member's clients and watch streams by activity. */
 #include "grpc/service/observe/activity.h"
 
+#include "base/containers/keymap.h"
 #include "base/text/escape.h"
 #include "core/health/vitals.h"
 #include "kv/watch/watch.h"
@@ -43,23 +44,29 @@ static void *best_list(const struct best *best, struct arena *arena)
     return list;
 }
 
-static void take_client(void *arg, const struct server_client *client)
+/* Returns NULL if the client is not among the busiest. */
+static Kedgepb__Client *rank_client(struct best *best, const struct server_client *client)
 {
-    struct best *best = arg;
     size_t at = best_place(best, client->calls_per_s);
-    if (at != SIZE_MAX) {
-        Kedgepb__Client *message = vitals_new(best->arena, Client, client);
-        message->address = arena_printf(best->arena, "%s", client->peer);
-        char name[ESCAPE_NAME];
-        message->common_name =
-            arena_printf(best->arena, "%s", escape_text_into(name, sizeof name, client->common_name));
-        message->calls_per_s = client->calls_per_s;
-        message->bytes_per_s = client->bytes_per_s;
-        message->calls = client->calls;
-        message->bytes = client->bytes;
-        message->streams = client->streams;
-        best->rows[at].message = &message->base;
+    if (at == SIZE_MAX) {
+        return NULL;
     }
+    Kedgepb__Client *message = vitals_new(best->arena, Client, client);
+    message->address = arena_printf(best->arena, "%s", client->peer);
+    char name[ESCAPE_NAME];
+    message->common_name = arena_printf(best->arena, "%s", escape_text_into(name, sizeof name, client->common_name));
+    message->calls_per_s = client->calls_per_s;
+    message->bytes_per_s = client->bytes_per_s;
+    message->calls = client->calls;
+    message->bytes = client->bytes;
+    message->streams = client->streams;
+    best->rows[at].message = &message->base;
+    return message;
+}
+
+static void take_client(void *best, const struct server_client *client)
+{
+    rank_client(best, client);
 }
 
 /* A longer key is cut, and ends with "...". */
@@ -100,4 +107,74 @@ void activity_report(const struct services *services, struct arena *arena, size_
     out->n_clients = clients.count;
     out->watches = best_list(&watches, arena);
     out->n_watches = watches.count;
+}
+
+/* --- clients by host and certificate ------------------------------------------------------------------------------ */
+
+struct host {
+    struct keymap_node node;
+    struct host *next;
+    struct server_client sum; /* its peer has no port */
+    uint64_t connections;
+};
+
+struct hosts {
+    struct arena arena;
+    struct keymap by_key; /* the address, a NUL and the common name */
+    struct buffer key;
+    struct host *first;
+};
+
+static struct host *host_of(struct hosts *hosts, const struct server_client *connection)
+{
+    const char *port = strrchr(connection->peer, ':');
+    const size_t address_len = port == NULL ? strlen(connection->peer) : (size_t)(port - connection->peer);
+    hosts->key.len = 0;
+    buffer_append(&hosts->key, connection->peer, address_len);
+    buffer_append(&hosts->key, "", 1);
+    buffer_append(&hosts->key, connection->common_name.data, connection->common_name.len);
+    struct keymap_node *node = keymap_find(&hosts->by_key, buffer_bytes(&hosts->key));
+    if (node != NULL) {
+        return container_of(node, struct host, node);
+    }
+    const struct bytes key = arena_copy(&hosts->arena, buffer_bytes(&hosts->key));
+    struct host *host = arena_alloc(&hosts->arena, sizeof *host);
+    *host = (struct host){.next = hosts->first,
+                          .sum = {.peer = (const char *)key.data, .common_name = bytes_skip(key, address_len + 1)}};
+    keymap_insert(&hosts->by_key, &host->node, key);
+    hosts->first = host;
+    return host;
+}
+
+static void add_to_host(void *hosts, const struct server_client *connection)
+{
+    struct host *host = host_of(hosts, connection);
+    host->connections++;
+    host->sum.calls += connection->calls;
+    host->sum.bytes += connection->bytes;
+    host->sum.calls_per_s += connection->calls_per_s;
+    host->sum.bytes_per_s += connection->bytes_per_s;
+    host->sum.streams += connection->streams;
+}
+
+Kedgepb__Client **activity_client_hosts(const struct services *services, struct arena *arena, size_t most,
+                                        size_t *count)
+{
+    const uint64_t now_ms = loop_now_ms(services->loop);
+    struct best best = {.arena = arena, .most = most < ACTIVITY_ROWS ? most : ACTIVITY_ROWS};
+    struct hosts hosts = {0};
+    keymap_init(&hosts.by_key, now_ms);
+    server_each_client(services->server, add_to_host, &hosts);
+    for (const struct host *host = hosts.first; host != NULL; host = host->next) {
+        Kedgepb__Client *message = rank_client(&best, &host->sum);
+        if (message != NULL) {
+            message->connections = host->connections;
+        }
+    }
+    gateway_clients_each(&services->counts.json_clients, now_ms, take_client, &best); /* already grouped */
+    keymap_free(&hosts.by_key);
+    buffer_free(&hosts.key);
+    arena_free(&hosts.arena);
+    *count = best.count;
+    return best_list(&best, arena);
 }

@@ -13,4 +13,8 @@
 /* Fills out->clients and out->watches, allocated in the arena, with at most `most` (up to ACTIVITY_ROWS) of each. */
 void activity_report(const struct services *services, struct arena *arena, size_t most, Kedgepb__ActivityResponse *out);
 
+/* Like out->clients, but adds up all connections that have the same host and certificate. */
+Kedgepb__Client **activity_client_hosts(const struct services *services, struct arena *arena, size_t most,
+                                        size_t *count);
+
 #endif

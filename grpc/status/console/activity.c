@@ -107,21 +107,22 @@ void section_stages(struct page *p)
 
 void section_clients(struct page *p)
 {
-    static const char *const headings[] = {"Address", "Certificate", ">Calls/s", ">Sent/s", ">Streams", NULL};
+    static const char *const headings[] = {"Host",     "Certificate", ">Connections", ">Calls/s", ">Sent/s",
+                                           ">Streams", NULL};
     const Kedgepb__Overview *o = p->overview;
-    if (o->n_clients == 0) {
+    if (o->n_client_hosts == 0) {
         return;
     }
     html_panel(p, "clients", "Clients", on_this_member(p));
     html_table(p, headings);
-    for (size_t i = 0; i < o->n_clients; i++) {
-        const Kedgepb__Client *c = o->clients[i];
+    for (size_t i = 0; i < o->n_client_hosts; i++) {
+        const Kedgepb__Client *c = o->client_hosts[i];
         html(p,
              "<tr><td class=\"key\">%s</td><td>%s</td><td class=\"number\">%s</td><td class=\"number\">%s</td>"
-             "<td class=\"number\">%s</td></tr>",
+             "<td class=\"number\">%s</td><td class=\"number\">%s</td></tr>",
              text_name(p, c->address), *c->common_name == '\0' ? "–" : text_name(p, c->common_name),
-             human_number(p->arena, c->calls_per_s), human_bytes(p->arena, (uint64_t)c->bytes_per_s),
-             text_count(p, c->streams));
+             c->connections == 0 ? "–" : text_count(p, c->connections), human_number(p->arena, c->calls_per_s),
+             human_bytes(p->arena, (uint64_t)c->bytes_per_s), text_count(p, c->streams));
     }
     html_table_end(p);
     html(p, "</section>");
