@@ -256,7 +256,8 @@ int repair_log_append(const struct repair_log *log, const struct repair_record *
 bool repair_is_planned(const struct repair_record *record)
 {
     return record->kind == REPAIR_REPLACE &&
-           (strcmp(record->cause, REPAIR_CAUSE_PLANNED) == 0 || strcmp(record->cause, REPAIR_CAUSE_RESTORED) == 0);
+           (strcmp(record->cause, REPAIR_CAUSE_PLANNED) == 0 || strcmp(record->cause, REPAIR_CAUSE_MOVED) == 0 ||
+            strcmp(record->cause, REPAIR_CAUSE_RESTORED) == 0);
 }
 
 bool repair_log_allows(const struct repair_log *log, enum repair_kind kind, int64_t wall_ms)

@@ -41,8 +41,9 @@ struct repair_record {
     char cause[400];
 };
 
-/* The cause that is recorded when an operator has replaced a member whose files are intact. */
-#define REPAIR_CAUSE_PLANNED "the cluster has replaced this member"
+/* The causes that are recorded for an operator's planned work. Stored records are recognized by these texts. */
+#define REPAIR_CAUSE_PLANNED "the cluster has replaced this member" /* whose files are intact */
+#define REPAIR_CAUSE_MOVED "the member has moved to another address"
 #define REPAIR_CAUSE_RESTORED "the cluster was restored"
 
 /* Whether the record has one of those causes. It then says nothing about the disk. */

@@ -94,6 +94,22 @@ int start_found(struct start *start)
 
 /* --- joining ------------------------------------------------------------------------------------------------------ */
 
+/* In a planned move, the empty host joins while the member of the same name still runs. A lost member does not respond. */
+static bool is_moving(const struct start *start)
+{
+    const struct start_facts *facts = &start->facts;
+    if (facts->files.damage != START_EMPTY || facts->known_as_started) {
+        return false;
+    }
+    for (size_t i = 0; i < facts->survey.peer_count; i++) {
+        const struct survey_peer *peer = &facts->survey.peers[i];
+        if (peer->kind != SURVEY_SILENT && strcmp(peer->member->name, start->settings.self.name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The mark of ON_LOSS covers the time in which the old data is incomplete, and that of ON_LEAVING the time in which the
  * directory is empty. With either, the member never founds a cluster. */
 static int set_old_data_aside(struct start *start)
@@ -108,6 +124,10 @@ static int set_old_data_aside(struct start *start)
     } else {
         CHECK_LAW(9, facts->survey.awaited && facts->survey.quorum,
                   "data is set aside only for a learner that a quorum confirms");
+        if (is_moving(start)) {
+            free(start->cause);
+            start->cause = mem_strdup(REPAIR_CAUSE_MOVED);
+        }
     }
     int error = start_begin_repair(start, &record);
     error = error != 0 ? error : start_note(start, ON_LOSS | (for_restore ? ON_LEAVING : 0));

@@ -415,6 +415,24 @@ static void print_note(struct paper *p, size_t *count, const char *member, const
     put(p, "\n");
 }
 
+const char *overview_set_aside(const Kedgepb__Repair *repair)
+{
+    return strcmp(repair->kind, "replace") == 0 ? "old data is" : "damaged files are";
+}
+
+static void print_repair(struct paper *p, size_t *count, const char *member, const Kedgepb__Integrity *integrity)
+{
+    struct arena *a = &p->arena;
+    const Kedgepb__Repair *repair = integrity->repair;
+    const char *what =
+        repair->planned ? "got a new member ID" : arena_printf(a, "%s repair %s", repair->kind, repair->state);
+    print_note(p, count, member,
+               arena_printf(a, "%s at %s; cause: %s", what, human_time(a, repair->time), repair->cause));
+    if (*repair->directory != '\0' && integrity->damaged_bytes > 0) {
+        print_note(p, count, member, arena_printf(a, "the %s in %s", overview_set_aside(repair), repair->directory));
+    }
+}
+
 static void print_integrity(struct paper *p, size_t *count, const char *member, const Kedgepb__Vitals *vitals)
 {
     struct arena *a = &p->arena;
@@ -436,12 +454,7 @@ static void print_integrity(struct paper *p, size_t *count, const char *member, 
                                 human_bytes(a, scrub->total_bytes)));
     }
     if (repair != NULL && repair->time > vitals->wall_ms / 1000 - REPAIR_SHOWN_S) {
-        print_note(p, count, member,
-                   arena_printf(a, "%s repair %s at %s; cause: %s", repair->kind, repair->state,
-                                human_time(a, repair->time), repair->cause));
-        if (*repair->directory != '\0' && vitals->integrity->damaged_bytes > 0) {
-            print_note(p, count, member, arena_printf(a, "the damaged files are in %s", repair->directory));
-        }
+        print_repair(p, count, member, vitals->integrity);
     }
 }
 

@@ -46,4 +46,8 @@ void overview_findings_within(const Kedgepb__Overview *overview, bool color, siz
 /* One line with the severity, the number of findings and the summary. */
 void overview_headline(const Kedgepb__Overview *overview, bool color, struct buffer *out);
 
+/* Names what a repair has set aside, with its verb: "damaged files are". A member that gets a new ID sets all its data
+ * aside, which may be intact. */
+const char *overview_set_aside(const Kedgepb__Repair *repair);
+
 #endif

@@ -122,6 +122,7 @@ void repair_report_metrics(const struct repair_report *report, struct buffer *ou
     int64_t last_s = summary->last_unplanned_ms / 1000;
     metrics_gauge(out, "kedge_repair_last_timestamp_seconds",
                   "When a repair last began, finished or was declined; 0 if none has.", (double)last_s);
-    metrics_gauge(out, "kedge_repair_damaged_bytes", "The size of the files that repairs have set aside.",
+    metrics_gauge(out, "kedge_repair_damaged_bytes",
+                  "The size of the files that repairs, replacements and restores have set aside.",
                   (double)summary->damaged_bytes);
 }

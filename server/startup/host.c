@@ -303,6 +303,10 @@ static void report(struct start *start, const struct repair_record *record)
         log_info(record->state == REPAIR_BEGUN ? "the cluster was restored; setting this member's old data aside"
                                                : "set this member's old data aside",
                  log_str("path", dir));
+    } else if (repair_is_planned(record) && record->state == REPAIR_BEGUN) {
+        log_info("joining the cluster with a new member ID", log_str("cause", record->cause));
+    } else if (repair_is_planned(record)) {
+        log_info("set any old data of this member aside", log_str("path", dir));
     } else if (record->state == REPAIR_BEGUN) {
         log_warn("repairing the member", log_str("kind", kind), log_str("cause", record->cause));
     } else {

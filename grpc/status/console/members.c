@@ -1,5 +1,6 @@
 /* One card for each member. */
 #include "grpc/status/console/page_impl.h"
+#include "grpc/status/overview.h"
 #include <inttypes.h>
 
 #define REPAIR_SHOWN_S (7 * 86400)
@@ -62,6 +63,21 @@ static void print_pace(struct page *p, const char *label, const Kedgepb__Pace *p
     }
 }
 
+static void print_repair(struct page *p, const Kedgepb__Integrity *integrity)
+{
+    const Kedgepb__Repair *repair = integrity->repair;
+    const char *time = human_time(p->arena, repair->time);
+    if (repair->planned) {
+        html(p, "<p class=\"remark\">Got a new member ID at %s. Cause: %s</p>", time, repair->cause);
+    } else {
+        html(p, "<p class=\"remark\">Repair (%s) %s at %s. Cause: %s</p>", repair->kind, repair->state, time,
+             repair->cause);
+    }
+    if (*repair->directory != '\0' && integrity->damaged_bytes > 0) {
+        html(p, "<p class=\"remark\">The %s in %s</p>", overview_set_aside(repair), repair->directory);
+    }
+}
+
 static void print_integrity(struct page *p, const Kedgepb__Vitals *vitals)
 {
     struct arena *a = p->arena;
@@ -80,11 +96,7 @@ static void print_integrity(struct page *p, const Kedgepb__Vitals *vitals)
              human_bytes(a, scrub->total_bytes));
     }
     if (repair != NULL && repair->time > vitals->wall_ms / 1000 - REPAIR_SHOWN_S) {
-        html(p, "<p class=\"remark\">Repair (%s) %s at %s. Cause: %s</p>", repair->kind, repair->state,
-             human_time(a, repair->time), repair->cause);
-        if (*repair->directory != '\0' && vitals->integrity->damaged_bytes > 0) {
-            html(p, "<p class=\"remark\">The damaged files are in %s</p>", repair->directory);
-        }
+        print_repair(p, vitals->integrity);
     }
 }
 

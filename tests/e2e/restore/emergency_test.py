@@ -7,7 +7,7 @@ import pytest
 
 from harness.init_cluster import InitCluster, done, refused
 from harness.programs import KEDGEUTL, run
-from harness.tally import check, check_equal
+from harness.tally import check, check_equal, wait_for
 
 pytestmark = pytest.mark.exposed
 
@@ -52,6 +52,9 @@ def one_member_restores_and_the_others_join(cluster):
     for host in cluster.members:
         check_equal(f"the keys of {host.name}", cluster.keys(host), ["good", "new"])
         check(list(Path(host.data, "damaged").rglob("db")), f"{host.name} has not kept its old database")
+    for kind in ("html", "text"):
+        page = wait_for("the report", lambda k=kind: "the cluster was restored" in (text := m2.get(f"/status?format={k}")) and text, pause=0.2)
+        check("old data is in" in page and "damaged files" not in page and "replace repair" not in page, page)
 
 
 def a_survivor_recovers_with_all_its_writes(cluster):
