@@ -497,7 +497,11 @@ int cli_main(const struct cli_program *program, int argc, char **argv, char **en
 {
     struct cli_program named = *program;
     struct cli_call call = {.program = &named, .all_count = argc, .all = argv, .env = env};
-    named.name = called_by_other_name(program, argc, argv) ? program->other_name : program->name;
+    if (called_by_other_name(program, argc, argv)) {
+        named.name = program->other_name;
+    } else {
+        named.repeats_errors = false;
+    }
     int count = argc > 0 ? argc - 1 : 0;
     char **words = arena_zalloc(&call.arena, ((size_t)count + 1) * sizeof *words);
     memcpy(words, argv + (argc > 0), (size_t)count * sizeof *words);

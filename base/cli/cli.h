@@ -57,13 +57,14 @@ struct cli_program {
     size_t command_count;
     const char *const
         *unabbreviated;  /* commands that cannot be abbreviated, so that older abbreviations keep working */
-    bool repeats_errors; /* print a usage error again at the end, as etcdutl does */
+    bool repeats_errors; /* under other_name, print a usage error again at the end, as etcdutl does */
 };
 
 struct cli_value {
     const struct cli_flag *flag;
     bool inherited; /* a global flag or a parent command's flag; may be set from the environment */
     bool given;     /* on the command line */
+    bool from_variable;
     const char *text;
     bool truth;
     int64_t number; /* a signed integer, or a duration in nanoseconds */

@@ -42,6 +42,14 @@ def test_a_store_is_read_by_who_may_write_nothing(member, folder):
     subprocess.run(["chmod", "-R", "u+w", member.folder], check=True)
 
 
+def test_a_usage_error_is_repeated_only_under_the_name_etcdutl(tmp_path):
+    os.symlink(KEDGEUTL, tmp_path / "etcdutl")
+    for arguments in (["nosuch"], ["defrag"], ["defrag", "--nosuch"]):
+        for program, times in ((KEDGEUTL, 1), (tmp_path / "etcdutl", 2)):
+            result = run(program, *arguments)
+            tally.check((result.status, result.errors.count("Error: ")) == (1, times), f"{program} {arguments}: {result}")
+
+
 def test_check(member):
     expect_result("a member that runs", kedgeutl("--timeout=200ms", "check", member.data), 2, "is in use")
     member.stop()

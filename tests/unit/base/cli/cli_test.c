@@ -179,10 +179,12 @@ static void test_a_program_may_tell_what_is_wrong_twice(void **state)
     twice.repeats_errors = true;
     current = &twice;
     assert_int_equal(RUN("nosuch"), CLI_ERROR);
-    assert_string_equal(output, "Error: unknown command \"nosuch\" for \"prog\"\nRun 'prog --help' for usage.\n"
-                                "Error: unknown command \"nosuch\" for \"prog\"\n");
-    assert_int_equal(RUN("do", "--nosuch"), CLI_ERROR);
-    expect_output("Error: unknown flag: --nosuch\nUsage:\n  prog do <what> [flags]\n");
+    assert_string_equal(output, "Error: unknown command \"nosuch\" for \"prog\"\nRun 'prog --help' for usage.\n");
+    assert_int_equal(run_env((char *[]){"etcdprog", "nosuch", NULL}, (char *[]){NULL}), CLI_ERROR);
+    assert_string_equal(output, "Error: unknown command \"nosuch\" for \"etcdprog\"\nRun 'etcdprog --help' for usage.\n"
+                                "Error: unknown command \"nosuch\" for \"etcdprog\"\n");
+    assert_int_equal(run_env((char *[]){"etcdprog", "do", "--nosuch", NULL}, (char *[]){NULL}), CLI_ERROR);
+    expect_output("Error: unknown flag: --nosuch\nUsage:\n  etcdprog do <what> [flags]\n");
     expect_output("\n\nError: unknown flag: --nosuch\n");
     current = &program;
 }
