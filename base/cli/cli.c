@@ -130,6 +130,12 @@ bool cli_given(const struct cli_call *call, const char *name)
     return need_value(call, name)->given;
 }
 
+bool cli_is_set(const struct cli_call *call, const char *name)
+{
+    const struct cli_value *value = need_value(call, name);
+    return value->given || value->from_variable;
+}
+
 const char *cli_string(const struct cli_call *call, const char *name)
 {
     return need_value(call, name)->text;

@@ -95,6 +95,7 @@ int cli_main(const struct cli_program *program, int argc, char **argv, char **en
 bool cli_bool(const struct cli_call *call, const char *name);
 const char *cli_string(const struct cli_call *call, const char *name);
 bool cli_given(const struct cli_call *call, const char *name);     /* on the command line */
+bool cli_is_set(const struct cli_call *call, const char *name);    /* on the command line or in its variable */
 int64_t cli_number(const struct cli_call *call, const char *name); /* an integer, or a duration in nanoseconds */
 const char *const *cli_strings(const struct cli_call *call, const char *name);
 /* Returns args[place] with its full length, including any NUL bytes. */

@@ -37,7 +37,7 @@ static bool is_known(const char *const *known, const char *name)
 /* Like etcdctl, ignores an invalid value. Unlike etcdctl, logs a warning. */
 static void take_variable(struct cli_call *call, struct cli_value *value, const char *name, const char *text)
 {
-    struct cli_value fresh = {.flag = value->flag, .inherited = value->inherited};
+    struct cli_value fresh = {.flag = value->flag, .inherited = value->inherited, .from_variable = true};
     const char *error = cli_assign(&call->arena, &fresh, text);
     if (error != NULL) {
         log_warn("ignored environment variable with an invalid value", log_str("environment-variable", name),

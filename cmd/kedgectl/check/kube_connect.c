@@ -1,20 +1,12 @@
 /* The connections of check kubernetes, which mirror those of kube-apiserver (see kube_impl.h). */
 #include "base/net/tls/tls.h"
+#include "cmd/common/endpoints.h"
 #include "cmd/kedgectl/check/kube_impl.h"
 #include "cmd/kedgectl/check/load.h"
 #include <stdio.h>
 #include <stdlib.h>
 
 #define KEEPALIVE_MS 30000 /* as in kube-apiserver */
-
-static size_t count_endpoints(const struct session *s)
-{
-    size_t count = 0;
-    while (s->endpoints[count] != NULL) {
-        count++;
-    }
-    return count;
-}
 
 /* Returns NULL if no endpoint uses TLS, or if a certificate is unusable. Each client then reports that itself. */
 static struct tls *load_tls(const struct client_options *options)
@@ -33,7 +25,7 @@ static struct tls *load_tls(const struct client_options *options)
 /* grpc-go starts its round robin at a random endpoint. This rotation spreads the watches in the same way. */
 static struct client *new_client(struct kube *k, struct client_options options, unsigned rotation)
 {
-    size_t count = count_endpoints(k->session);
+    size_t count = endpoints_count(k->session);
     const char **endpoints = arena_zalloc(&k->scratch, (count + 1) * sizeof *endpoints);
     for (size_t i = 0; i < count; i++) {
         endpoints[i] = k->session->endpoints[(rotation + i) % count];
@@ -45,7 +37,7 @@ static struct client *new_client(struct kube *k, struct client_options options, 
 /* How many clients each API server can have. */
 static size_t count_clients(const struct kube *k)
 {
-    size_t each = k->options->api_servers * count_endpoints(k->session), wanted = each * KUBE_CLIENTS;
+    size_t each = k->options->api_servers * endpoints_count(k->session), wanted = each * KUBE_CLIENTS;
     size_t allowed = load_allow_connections(wanted);
     if (allowed < wanted) {
         fprintf(stderr,
@@ -89,7 +81,9 @@ void kube_connect(struct kube *k)
     struct client_options options = session_options(k->session, k->session->endpoints);
     options.fail_fast = true;
     options.bandwidth_pings = true;
-    options.keepalive_time_ms = KEEPALIVE_MS;
+    if (!cli_is_set(k->session->call, "keepalive-time")) {
+        options.keepalive_time_ms = KEEPALIVE_MS;
+    }
     options.shared_tls = k->tls = load_tls(&options);
     k->client_count = count_clients(k);
     k->servers = mem_zalloc(k->options->api_servers * sizeof *k->servers);

@@ -137,7 +137,7 @@ uint64_t kube_count_missed(const struct kube *k);
 struct kube_read {
     struct kube_watcher *watcher;
     uint64_t due_ns;
-    struct kube_latency *latency; /* NULL = the read is not measured by itself */
+    struct kube_latency *latency; /* NULL = the read has no histogram */
     void (*done)(void *state);    /* may be NULL; also called after an error */
     void *state;
 

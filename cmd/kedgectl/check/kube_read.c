@@ -18,10 +18,10 @@ static struct kube_read *new_read(struct kube_read read)
     return copy;
 }
 
-/* A read that failed counts too: leaving it out would hide the slowest ones. */
-static void finish_read(struct kube_read *read)
+/* A read that fails at once would look fast, so failures count only as errors. */
+static void finish_read(struct kube_read *read, bool succeeded)
 {
-    if (read->latency != NULL) {
+    if (succeeded && read->latency != NULL) {
         kube_latency_add(read->latency, clock_monotonic_ns() - read->due_ns);
     }
     list_remove(&read->node);
@@ -47,7 +47,7 @@ static void on_revision(struct kube_server *server, void *read, const ProtobufCM
     const Etcdserverpb__RangeResponse *r = (const Etcdserverpb__RangeResponse *)response;
     (void)server;
     if (r == NULL || r->header == NULL) {
-        finish_read(read);
+        finish_read(read, false);
         return;
     }
     wait_for_watch(read, r->header->revision);
@@ -55,8 +55,8 @@ static void on_revision(struct kube_server *server, void *read, const ProtobufCM
 
 static void on_object(struct kube_server *server, void *read, const ProtobufCMessage *response)
 {
-    (void)server, (void)response;
-    finish_read(read);
+    (void)server;
+    finish_read(read, response != NULL);
 }
 
 static void read_key(struct kube_read read, ProtobufCBinaryData key, kube_done *done)
@@ -111,7 +111,7 @@ void kube_serve_reads(struct kube *k)
         if (waiting) {
             kube_error(k, "a consistent read timed out waiting for watch progress");
         }
-        finish_read(read);
+        finish_read(read, read->watcher->revision >= read->revision);
     }
 }
 

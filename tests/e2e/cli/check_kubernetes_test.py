@@ -6,7 +6,8 @@ import signal
 
 import pytest
 
-from harness.programs import KEDGECTL, begin, ctl, ended
+from harness.fakes.listener import slow_link
+from harness.programs import KEDGECTL, begin, ctl, ended, said
 from harness.tally import check, check_equal, wait_for
 
 pytestmark = pytest.mark.slow("it tests the client", sanitizer="thread")
@@ -72,6 +73,27 @@ def test_it_stops_before_the_quota(member):
     check(result.status == 1 and "close to its quota" in result.out, str(result))
     check_equal("alarms", ctl(member, "alarm", "list").out, "")
     expect_nothing_left(member)
+
+
+@pytest.mark.slow("the shortest keepalive time is ten seconds")
+@pytest.mark.parametrize("setting", [[KEDGECTL, "--keepalive-time=10s"], ["env", "ETCDCTL_KEEPALIVE_TIME=10s", KEDGECTL]], ids=["flag", "variable"])
+def test_the_keepalive_time_can_be_set(member, setting):
+    """The server delays its ack of a bandwidth ping, so a quiet connection is silent only after ten seconds."""
+    ping = b"\0\0\x08\x06" + bytes(13)  # unlike a bandwidth ping, it has only zeroes as its data
+    sent = []
+    endpoint = slow_link(member, lambda data: sent.append(ping in data) or 0)
+    ended(begin(*setting, f"--endpoints={endpoint}", *SMALL, "--api-servers=1", "--duration=23s"), 120)
+    check(sum(sent) > 20, f"each quiet resource's connection should ping, but there were {sum(sent)} pings")
+
+
+@pytest.mark.slow("the check retries its writes for ten seconds")
+def test_a_failed_read_has_no_latency(member):
+    said(member, "user", "add", "root:secret")
+    process = begin(KEDGECTL, f"--endpoints={member.endpoint}", *SMALL, "--duration=3s")
+    wait_for("an event", lambda: ctl(member, "get", PREFIX + "events/", "--prefix", "--limit=1", "--keys-only").out, 120)
+    said(member, "auth", "enable")
+    report = json.loads(ended(process, 120).out)
+    check(report["errors"] > 0 and report["get"]["count"] + report["consistent_list"]["count"] < 50, f"most of the 60 reads failed: {report}")
 
 
 def test_it_shares_connections_if_it_may_open_few_files(member):
