@@ -16,7 +16,6 @@
 #define NARROWEST 10 /* no column is shortened below this */
 #define TEXT_EVENTS 10
 #define TEXT_BYTES 4096
-#define REPAIR_SHOWN_S (7 * 86400)
 
 /* The state of the text output. */
 struct paper {
@@ -415,56 +414,16 @@ static void print_note(struct paper *p, size_t *count, const char *member, const
     put(p, "\n");
 }
 
-const char *overview_set_aside(const Kedgepb__Repair *repair)
-{
-    return strcmp(repair->kind, "replace") == 0 ? "old data is" : "damaged files are";
-}
-
-static void print_repair(struct paper *p, size_t *count, const char *member, const Kedgepb__Integrity *integrity)
-{
-    struct arena *a = &p->arena;
-    const Kedgepb__Repair *repair = integrity->repair;
-    const char *what =
-        repair->planned ? "got a new member ID" : arena_printf(a, "%s repair %s", repair->kind, repair->state);
-    print_note(p, count, member,
-               arena_printf(a, "%s at %s; cause: %s", what, human_time(a, repair->time), repair->cause));
-    if (*repair->directory != '\0' && integrity->damaged_bytes > 0) {
-        print_note(p, count, member, arena_printf(a, "the %s in %s", overview_set_aside(repair), repair->directory));
-    }
-}
-
-static void print_integrity(struct paper *p, size_t *count, const char *member, const Kedgepb__Vitals *vitals)
-{
-    struct arena *a = &p->arena;
-    const Kedgepb__Scrub *scrub = vitals->integrity->scrub;
-    const Kedgepb__Repair *repair = vitals->integrity->repair;
-    if (*vitals->integrity->corruption != '\0') {
-        print_note(p, count, member, arena_printf(a, "corrupt and not repaired: %s", vitals->integrity->corruption));
-    }
-    if (*vitals->integrity->action != '\0') {
-        print_note(p, count, member, vitals->integrity->action);
-    } else if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__CORRUPT &&
-               *vitals->integrity->corruption != '\0') {
-        print_note(p, count, member, scrub->action);
-    } else if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__FAILED) {
-        print_note(p, count, member, arena_printf(a, "the last scrub could not finish: %s", scrub->reason));
-    } else if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__RUNNING) {
-        print_note(p, count, member,
-                   arena_printf(a, "scrub in progress, %s of %s", human_bytes(a, scrub->checked_bytes),
-                                human_bytes(a, scrub->total_bytes)));
-    }
-    if (repair != NULL && repair->time > vitals->wall_ms / 1000 - REPAIR_SHOWN_S) {
-        print_repair(p, count, member, vitals->integrity);
-    }
-}
-
 static void print_repairs(struct paper *p, const Kedgepb__Overview *o)
 {
     size_t count = 0;
     for (size_t i = 0; i < o->n_members; i++) {
         const Kedgepb__Vitals *vitals = o->members[i]->said;
         if (vitals != NULL && vitals->integrity != NULL) {
-            print_integrity(p, &count, o->members[i]->name, vitals);
+            const struct overview_notes notes = overview_integrity(&p->arena, vitals);
+            for (size_t k = 0; k < notes.count; k++) {
+                print_note(p, &count, o->members[i]->name, notes.texts[k]);
+            }
         }
     }
 }

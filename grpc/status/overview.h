@@ -46,6 +46,17 @@ void overview_findings_within(const Kedgepb__Overview *overview, bool color, siz
 /* One line with the severity, the number of findings and the summary. */
 void overview_headline(const Kedgepb__Overview *overview, bool color, struct buffer *out);
 
+/* --- overview_integrity.c ----------------------------------------------------------------------------------------- */
+
+#define OVERVIEW_REPAIR_SHOWN_S (7 * 86400)
+
+struct overview_notes {
+    const char *texts[4]; /* at most one each for corruption, a scrub, a repair and its files */
+    size_t count;
+};
+
+/* The member must have reported its integrity. The texts are not escaped, and live in the arena or in `vitals`. */
+struct overview_notes overview_integrity(struct arena *arena, const Kedgepb__Vitals *vitals);
 /* Names what a repair has set aside, with its verb: "damaged files are". A member that gets a new ID sets all its data
  * aside, which may be intact. */
 const char *overview_set_aside(const Kedgepb__Repair *repair);

@@ -3,8 +3,6 @@
 #include "grpc/status/overview.h"
 #include <inttypes.h>
 
-#define REPAIR_SHOWN_S (7 * 86400)
-
 static bool is_restarting(const struct page *p, uint64_t id)
 {
     for (size_t i = 0; i < p->overview->n_members; i++) {
@@ -95,7 +93,7 @@ static void print_integrity(struct page *p, const Kedgepb__Vitals *vitals)
         html(p, "<p class=\"remark\">Scrub in progress: %s of %s</p>", human_bytes(a, scrub->checked_bytes),
              human_bytes(a, scrub->total_bytes));
     }
-    if (repair != NULL && repair->time > vitals->wall_ms / 1000 - REPAIR_SHOWN_S) {
+    if (repair != NULL && repair->time > vitals->wall_ms / 1000 - OVERVIEW_REPAIR_SHOWN_S) {
         print_repair(p, vitals->integrity);
     }
 }
