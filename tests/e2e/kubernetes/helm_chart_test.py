@@ -13,7 +13,7 @@ import yaml
 
 from harness import programs
 from harness.programs import ROOT
-from harness.subjects.chart import CHART, HELM
+from harness.subjects.chart import CHART, HELM, write_parent
 from harness.tally import check, check_equal
 
 pytestmark = [pytest.mark.own_suite("it needs Helm and runs no kedge program, so CI runs it once, as a suite of its own"),
@@ -43,6 +43,10 @@ REFUSED = {
     "tls.existing.memberSecret=m": "must be set together",
     "restore.id=1": "needs a backup.destination",
     "restore.from=s3://b/p": "need restore.id",
+    "auth.rootPassword=secret": "rootPassword",
+    "auth.rootPasswordKey=key": "needs auth.rootPasswordSecret",
+    "tls.requireClientCertificates=false": "needs auth.rootPasswordSecret",
+    "auth.rootPasswordSecret=s,env[0].name=ETCDCTL_USER,env[0].value=me": "remove it from env",
     "image.digest=latest": "digest",
     "probes.liveness.period=5": "period",
     "affinity.node.a=b": "node",
@@ -241,6 +245,54 @@ def test_plain_http_and_flags():
     args = pod(objects)["containers"][0]["args"]
     check({"--cluster-name=Shop", "--quota-backend-bytes=2147483648", "--max-learners=3"} <= set(args), args)
     check("https" not in json.dumps(objects) and "/etc/kedge" not in json.dumps(objects), objects)
+
+
+def test_a_parent_finds_the_service_whatever_the_alias():
+    parent = write_parent(tempfile.mkdtemp())
+
+    def rendering(values):
+        return helm("template", "shop", str(parent), "--namespace=prod", "--kube-version=1.30.0", f"--set={values}")
+
+    things = {(thing["kind"], thing["metadata"]["name"]): thing for thing in yaml.safe_load_all(rendering("etcd.fullnameOverride=").out) if thing}
+    application = things["Job", "application-1"]["spec"]["template"]
+    check_equal("the endpoint", application["spec"]["containers"][0]["env"][0]["value"], "http://shop-kedge.prod.svc:2379")
+    check_equal("the selector", things["Service", "shop-kedge"]["spec"]["selector"],
+                {"app.kubernetes.io/name": "kedge", "app.kubernetes.io/instance": "shop", "app.kubernetes.io/component": "member"})
+    clients = things["NetworkPolicy", "shop-kedge"]["spec"]["ingress"][1]["from"]
+    check({"podSelector": {"matchLabels": application["metadata"]["labels"]}} in clients, clients)
+    disabled = rendering("etcd.enabled=false")
+    check_equal("a disabled dependency", (disabled.status, disabled.out.strip()), (0, ""))
+
+    with open(parent / "Chart.yaml", "a") as f:
+        f.write('  - {name: kedge, version: ">=0.4.0-0", alias: second}\n')
+    twice = rendering("second.fullnameOverride=second,second.tls.source=none")
+    check("has the kedge chart twice" in twice.errors, twice.errors)
+
+
+def test_only_a_password_replaces_client_certificates():
+    def required(values):
+        return [arg for arg in pod(render(values))["containers"][0]["args"] if arg.endswith(("client-cert-auth", "ca.crt"))]
+
+    peers = ["--peer-trusted-ca-file=/etc/kedge/member/ca.crt", "--peer-client-cert-auth"]
+    both = [arg.replace("peer-", "") for arg in peers] + peers
+    check_equal("with the values of an older release", required("auth=null,tls.requireClientCertificates=null"), both)
+    check_equal("with a password", required("auth.rootPasswordSecret=s"), both)
+    check_equal("on request", required("auth.rootPasswordSecret=s,tls.requireClientCertificates=false"), peers)
+
+
+def test_the_notes_warn_of_unencrypted_backups_and_a_growing_history():
+    def warnings(values):
+        result = helm("install", "kedge", CHART, "--dry-run=client", f"--set=tls.source=certManager,{values}")
+        check(result.status == 0, result.errors)
+        return re.findall(r"^WARNING: (.*?)\.", result.out.partition("NOTES:")[2], re.MULTILINE)
+
+    encrypted = f"backup.destination=volume,backup.encryptTo={{age1{'q' * 58}}}"
+    compacted = "flags.auto-compaction-retention=1h"
+    check_equal("neither", warnings(f"{encrypted},{compacted}"), [])
+    for values in ("backup.destination=volume", "backup.cronJob.enabled=true"):
+        check_equal(values, warnings(f"{values},{compacted}"), ["the backups are not encrypted"])
+    for values in (encrypted, f"{encrypted},flags.auto-compaction-retention=0s"):
+        check_equal(values, warnings(values), ["kedge does not compact the history"])
 
 
 def test_the_cron_job_is_that_of_the_plain_manifests_with_the_releases_settings():

@@ -13,7 +13,7 @@ import argo
 import node
 import pytest
 import yaml
-from tenant import Tenant
+from tenant import EMULATION, PROBES, Tenant, blocks
 from worker_node import WorkerCluster
 
 from harness import tally
@@ -27,19 +27,6 @@ pytestmark = [*node.marks("kedge.tar"), pytest.mark.skipif(not HELM, reason="no 
 CHART = "deploy/helm/kedge"
 IMAGE = "image.repository=registry.example.com/kedge,image.tag=latest"
 MEMBER_LABELS = "app.kubernetes.io/component=member"
-PROBES = {"startup": {"periodSeconds": 10, "timeoutSeconds": 30}, "liveness": {"periodSeconds": 60, "timeoutSeconds": 30},
-          "readiness": {"periodSeconds": 10, "timeoutSeconds": 30}}
-# All members share one slow node.
-EMULATION = {
-    "antiAffinity": "preferred", "probes": PROBES, "flags": {"heartbeat-interval": 1000, "election-timeout": 10000},
-    "env": [{"name": "ETCDCTL_DIAL_TIMEOUT", "value": "20s"}, {"name": "ETCDCTL_COMMAND_TIMEOUT", "value": "30s"}],
-}
-
-
-def blocks(page, tag):
-    script = node.run(node.ROOT / "tests/docs/run", "--show", tag, node.ROOT / "docs" / page)
-    check(script.strip(), f"{page} has no block {tag}")
-    return script
 
 
 def emulated(t, script):

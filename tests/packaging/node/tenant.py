@@ -17,6 +17,19 @@ from harness.subjects.chart import HELM
 from harness.tally import check, check_equal, wait_for
 
 PATIENCE_SECONDS = 1200
+PROBES = {"startup": {"periodSeconds": 10, "timeoutSeconds": 30}, "liveness": {"periodSeconds": 60, "timeoutSeconds": 30},
+          "readiness": {"periodSeconds": 10, "timeoutSeconds": 30}}
+# All members share one slow 
+EMULATION = {
+    "antiAffinity": "preferred", "probes": PROBES, "flags": {"heartbeat-interval": 1000, "election-timeout": 10000},
+    "env": [{"name": "ETCDCTL_DIAL_TIMEOUT", "value": "20s"}, {"name": "ETCDCTL_COMMAND_TIMEOUT", "value": "30s"}],
+}
+
+
+def blocks(page, tag):
+    script = run(ROOT / "tests/docs/run", "--show", tag, ROOT / "docs" / page)
+    check(script.strip(), f"{page} has no block {tag}")
+    return script
 
 
 class Writer(threading.Thread):

@@ -42,6 +42,11 @@ if [ -n "$FINISHED_TOKEN" ] && [ "${POD_NAME##*-}" != 0 ] && ! grep -qsxF -e "$F
     record_restore "$FINISHED_TOKEN"
 fi
 
+# kedge would refuse too, but only say that it found no other member.
+if [ "$ETCD_INITIAL_CLUSTER_STATE" = existing ] && [ ! -e "$VOLUME/data" ] && [ "${ETCD_INITIAL_CLUSTER#*,}" = "$ETCD_INITIAL_CLUSTER" ]; then
+    refuse "$POD_NAME has no data, and no other member to copy it from. It does not start an empty cluster." \
+        "Restore a backup, as the chart's guide describes. To start without data, uninstall the release, delete its claim, and install it again."
+fi
 # kedge exits if the cluster has not added it yet, and Helm 4 fails an upgrade as soon as a pod is in CrashLoopBackOff.
 if [ "$ETCD_INITIAL_CLUSTER_STATE" = existing ] && [ ! -e "$VOLUME/data" ]; then
     trap 'exit 1' TERM # process 1 ignores a signal that it does not handle
