@@ -23,7 +23,7 @@ from harness.tally import check, check_equal, wait_for
 
 pytestmark = MARKS
 
-ODD_PASSWORD = """ -a:b "c" 'd' $e $(HOME) \\n é """
+ODD_PASSWORD = """-a:b "c" 'd' $e $(HOME) \\n é"""
 WAIT = "--wait --wait-for-jobs --render-subchart-notes"
 
 
@@ -118,6 +118,7 @@ def no_member_serves_without_a_valid_password(s):
     s.await_refusal("kedge-0", "The key password of the Secret kedge-root is missing or empty",
                     lambda: s.sh(f"helm install shop ./shop {WAIT} --timeout 5s --set etcd.replicas=3,application=false", good=False))
     s.await_refusal("kedge-0", "has a newline", lambda: s.set_secret("secret\n"))
+    s.await_refusal("kedge-0", "has an outer space", lambda: s.set_secret("secret "))
     s.await_refusal("kedge-0", "longer than 72 bytes", lambda: s.set_secret("é" * 37))
 
 
@@ -126,7 +127,7 @@ def the_install_finishes_once_the_secret_is_valid(s):
     notes = s.sh(f"helm upgrade shop ./shop {WAIT} --set etcd.replicas=3")
     check("Authentication is enabled" in notes and "backups are not encrypted" in notes, notes)
     s.check_protected(3)
-    s.sh(f"kubectl exec kedge-0 -- env ETCDCTL_PASSWORD={shlex.quote(ODD_PASSWORD.strip())} kedgectl user list", good=False)
+    s.sh(f"kubectl exec kedge-0 -- env ETCDCTL_PASSWORD={shlex.quote(ODD_PASSWORD)} kedgectl user list")
     args = s.objects("pods")["kedge-0"]["spec"]["containers"][0]["args"]
     check({"--backup-log=30s", "--backup-compress=zstd", "--backup-keep=last=7,hourly=24,daily=7,weekly=4,wal=7d"} <= set(args), args)
 

@@ -28,6 +28,7 @@ spec:
       labels: {kedge-client: "true"}
     spec:
       restartPolicy: Never
+      automountServiceAccountToken: false
       securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: application

@@ -2,11 +2,12 @@
 # Functions for auth.rootPasswordSecret. The chart puts them before start.sh and members.sh.
 # ETCDCTL_PASSWORD is the Secret's value, and ROOT_PASSWORD_SOURCE names the Secret and its key.
 
-# Programs disagree on whether a final newline belongs to a password, and bcrypt takes at most 72 bytes.
+# Programs disagree on whether a newline, outer spaces or a byte order mark belong to a password. bcrypt takes at most 72 bytes.
 check_password() {
     case ${ETCDCTL_PASSWORD-} in
     '') refuse "$ROOT_PASSWORD_SOURCE is missing or empty. Put the root password there." ;;
     *[[:cntrl:]]*) refuse "$ROOT_PASSWORD_SOURCE has a newline or another control character. Write it with printf, not echo." ;;
+    ' '* | *' ' | "$(printf '\357\273\277')"*) refuse "$ROOT_PASSWORD_SOURCE has an outer space or a byte order mark. Remove it." ;;
     esac
     [ "$(printf %s "$ETCDCTL_PASSWORD" | wc -c)" -le 72 ] || refuse "$ROOT_PASSWORD_SOURCE is longer than 72 bytes. Choose a shorter password."
 }
@@ -14,6 +15,10 @@ check_password() {
 # Prints true or false, or nothing without a response. It needs no password.
 auth_status() {
     env -u ETCDCTL_USER -u ETCDCTL_PASSWORD kedgectl auth status 2>/dev/null | sed -n 's/^Authentication Status: //p'
+}
+
+cluster_has_auth() {
+    [ "$(ETCDCTL_ENDPOINTS=$CLUSTER_ENDPOINT auth_status)" = true ]
 }
 
 # One attempt to enable authentication. Several pods may make it at once: the cluster refuses these anonymous calls after the first success.
@@ -37,6 +42,8 @@ enable_auth_in_private() {
     trap 'kill "$server"; wait; exit 1' TERM
     until sleep 1 && (unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY && ETCDCTL_ENDPOINTS=unix://setup:0 try_to_enable_auth); do
         kill -0 "$server" 2>/dev/null || exit 1
+        # A learner cannot tell, and its promotion needs its client port.
+        ! cluster_has_auth || break
     done
     kill "$server"
     wait "$server" 2>/dev/null
@@ -46,10 +53,10 @@ enable_auth_in_private() {
 # Returns once the member can start without serving anonymous clients. The arguments are kedge's flags.
 # After the first time, the member starts whatever the Secret holds, so that a changed or deleted Secret cannot cost the quorum.
 require_auth() {
-    [ ! -e "$VOLUME/auth-enabled" ] || return 0
+    [ ! -e "$VOLUME/auth-enabled" ] || [ ! -e "$VOLUME/data" ] || return 0
     trap 'exit 1' TERM # process 1 ignores a signal that it does not handle
     # A member catches up with its cluster before it serves.
-    if [ "$(ETCDCTL_ENDPOINTS=$CLUSTER_ENDPOINT auth_status)" != true ]; then
+    if ! cluster_has_auth; then
         check_password
         echo "Enabling authentication before $POD_NAME serves clients."
         enable_auth_in_private "$@"

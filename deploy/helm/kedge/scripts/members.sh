@@ -121,10 +121,10 @@ check() {
     fi
     [ "${INSTALLED%%,*}" = "${MEMBERS%%,*}" ] || refuse "Turning TLS on or off changes the peer URLs, which only a restore can do."
     [ -n "${STOPPED-}" ] || check_certificates
-    # The change itself may create the Secret.
-    [ -z "${ROOT_PASSWORD_SOURCE-}" ] || [ -z "${ETCDCTL_PASSWORD+set}" ] || check_password
     # The Service may still route to a member that has just failed.
     if try_list || try_list || try_list; then
+        # The change itself may create the Secret.
+        [ -z "${ROOT_PASSWORD_SOURCE-}" ] || [ -z "${ETCDCTL_PASSWORD+set}" ] || check_password
         # shellcheck disable=SC2086 # one argument per member
         refuse_members_except $wanted $surplus
         shrink
