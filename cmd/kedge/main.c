@@ -57,7 +57,7 @@ int main(int argc, char **argv)
     end_by_signals();
     env_sanitize_arguments(argc, argv);
     if (!proxy_is_command(argc, argv) && config_asks_for_check(argc, argv)) {
-        return check_config(argc, argv, environ);
+        return check_config(argc, argv);
     }
     env_sanitize_environment(environ);
     if (proxy_is_command(argc, argv)) {

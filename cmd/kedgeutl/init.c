@@ -15,8 +15,9 @@ static const char *create(struct init *init, const struct cli_call *call)
     if (error != NULL) {
         return error;
     }
+    init_secrets_ignore(init);
     if (*init_settings_text(&cluster->settings, "backup-dir") != '\0') {
-        init_settings_put_text(init->arena, &cluster->settings, "backup-encrypt", init_generate_recipient(init));
+        init_settings_put_text(init->arena, &cluster->settings, "backup-encrypt", init_backup_key_recipient(init));
         init_settings_put_text(init->arena, &cluster->settings, "backup-keep", INIT_BACKUP_KEEP);
     }
     init_tree_add(&init->tree, ".", INIT_CLUSTER_FILE, INIT_SECRET, init_cluster_format(init->arena, cluster));
@@ -36,29 +37,83 @@ static const char *commit(struct init *init)
 {
     ERR_clear_error(); /* from reading certificates; a TLS connection would take them for its own */
     const char *error = init_tree_replace(&init->tree);
-    return error != NULL || init->rotation.stage != INIT_STAGE_DROP ? error : init_rotation_finish(&init->rotation);
+    if (error != NULL) {
+        return error;
+    }
+    init_secrets_protect(init);
+    return init->rotation.stage == INIT_STAGE_DROP ? init_rotation_finish(&init->rotation) : NULL;
 }
 
-static const char *update(struct init *init, bool renews, bool force)
+/* Collects the files that cluster.yaml asks for. */
+static void generate(struct init *init)
 {
     init_certificates_take_renewals(init);
     const char *derived = init->text == NULL ? init_adopt(init) : NULL;
     if (init->tree.error != NULL) {
-        return init->tree.error;
+        return;
     }
-    const enum init_issue issue = renews ? INIT_ISSUE_OWN : INIT_ISSUE_NEEDED;
+    const enum init_issue issue = init->renews ? INIT_ISSUE_OWN : INIT_ISSUE_NEEDED;
     init_rotation_set_days(&init->rotation, init->cluster.cert_days);
     init_generate_configuration(init);
     init_certificates_all(init, issue, issue);
     if (derived != NULL) { /* last, so that an interrupted adoption starts again */
         init_tree_add(&init->tree, ".", INIT_CLUSTER_FILE, INIT_SECRET, derived);
     }
-    const char *error = commit(init);
+    ERR_clear_error();
+}
+
+static const char *refuse_without_secrets(struct init *init)
+{
+    return arena_printf(init->arena,
+                        "these secrets are missing, or older than the files in git, so nothing was written:\n%s"
+                        "Get them from whoever changed the directory last. --update --dry-run works without them.\n"
+                        "If they are lost, --update --renew replaces them, with only the CA's key.",
+                        init->missing_secrets);
+}
+
+/* A new clone has no admin/env, but the advice of a refusal may need kedgectl. */
+static const char *refuse(struct init *init, const char *refusals)
+{
+    const char *error = arena_printf(init->arena, "the update is refused, so nothing was written:\n%s", refusals);
+    if (access(arena_printf(init->arena, "%s/" INIT_ADMIN "/env", init->root), F_OK) == 0) {
+        return error;
+    }
+    const char *variables = strstr(init_generate_admin_env(init), "export ");
+    return arena_printf(init->arena, "%s\nThere is no " INIT_ADMIN "/env yet. To use kedgectl, run:\n%.*s", error,
+                        (int)strlen(variables) - 1, variables);
+}
+
+static const char *update(struct init *init, const struct cli_call *call)
+{
+    generate(init);
+    if (init->tree.error != NULL) {
+        return init->tree.error;
+    }
+    const bool lacks_secrets = *init->missing_secrets != '\0' || init->lacks_ca_key;
+    if (lacks_secrets && !init->dry_run) {
+        return refuse_without_secrets(init);
+    }
+    const struct plan_options options = {.force = cli_bool(call, "force"),
+                                         .removes_several = cli_bool(call, "remove-members"),
+                                         .dry_run = init->dry_run};
+    const struct plan_text plan = lacks_secrets ? plan_without_secrets(&init->tree, &init->cluster)
+                                                : plan_make(&init->tree, &init->cluster, options);
+    if (plan.refusals != NULL) {
+        return refuse(init, plan.refusals);
+    }
+    const char *error = init->tree.error;
+    if (init->dry_run) {
+        init_secrets_protect(init);
+    } else {
+        error = commit(init);
+    }
     if (error != NULL) {
         return error;
     }
     init_print_updated(init);
-    return plan_run(init->arena, init->root, &init->cluster, force);
+    fputs(plan.notes, stderr);
+    fputs(plan.script, stdout);
+    return NULL;
 }
 
 /* Repeats the last stage. A member that has missed it would accept the old CA's leaked key forever. */
@@ -132,8 +187,11 @@ static const char *add(struct init *init, const char *argument)
 static const char *issue_certificates(struct init *init, const struct cli_call *call)
 {
     struct init_rotation *rotation = &init->rotation;
-    if (rotation->old.missing_key != NULL || rotation->next.missing_key != NULL) {
-        return rotation->old.missing_key != NULL ? rotation->old.missing_key : rotation->next.missing_key;
+    if (rotation->old.missing_key != NULL && !cli_given(call, "rotate-ca")) { /* a rotation can replace a lost CA */
+        return rotation->old.missing_key;
+    }
+    if (rotation->next.missing_key != NULL) {
+        return rotation->next.missing_key;
     }
     if (rotation->stage == INIT_STAGE_DROP && !cli_given(call, "rotate-ca")) {
         return arena_printf(init->arena, "a CA rotation was interrupted; first run: kedgeutl init %s --rotate-ca drop",
@@ -161,20 +219,36 @@ static const char *change(struct init *init, const struct cli_call *call)
 {
     init->tree.root = init->root;
     init_tree_fail(&init->tree, init_tree_lock(&init->tree));
+    init_secrets_ask_git(init);
+    init_secrets_ignore(init);
     init_directory_describe(init);
     if (init->text == NULL) {
         init->cluster.members = init_directory_members(init);
     }
     init_tree_fail(&init->tree, init_rotation_load(&init->rotation));
-    return init->tree.error != NULL   ? init->tree.error
-           : cli_bool(call, "update") ? update(init, cli_bool(call, "renew"), cli_bool(call, "force"))
-                                      : issue_certificates(init, call);
+    if (init->tree.error != NULL) {
+        return init->tree.error;
+    }
+    if (!cli_bool(call, "update")) {
+        return issue_certificates(init, call);
+    }
+    for (const char **name = init_tree_list(&init->tree, ".", INIT_NEW_CA); *name != NULL; name++) {
+        if (init_rotation_is_leftover(&init->rotation, *name)) {
+            init_tree_set_aside(&init->tree, *name);
+        }
+    }
+    return update(init, call);
 }
 
 static int run(struct cli_call *call)
 {
-    struct init init = {
-        .arena = &call->arena, .cluster = init_cluster_empty(), .tree.arena = &call->arena, .notes = ""};
+    struct init init = {.arena = &call->arena,
+                        .cluster = init_cluster_empty(),
+                        .tree.arena = &call->arena,
+                        .notes = "",
+                        .dry_run = cli_bool(call, "dry-run"),
+                        .renews = cli_bool(call, "renew"),
+                        .missing_secrets = ""};
     const char *error = init_arguments_check(call);
     if (error != NULL) {
         return cli_fail(CLI_BAD_ARGS, "%s", error);

@@ -1,14 +1,23 @@
 /* Runs the steps of --check-config. */
 #include "server/check/check.h"
 
+#include "base/buffer_move.h"
+#include "base/check.h"
 #include "base/cli/env_sanitize.h"
+#include "base/os/read_file.h"
+#include "base/text/env_file.h"
 #include "server/check/steps.h"
 #include "server/member/member.h"
 #include "server/security/token_signer.h"
 #include "server/startup/lock_memory.h"
+#include <ctype.h>
+#include <stdlib.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #define LIMIT_S 60
+#define BACKUP_LIMIT_S 15 /* a file server that hangs must not delay a repair for long */
+#define MAX_ENV_FILE_BYTES ((size_t)1 << 20)
 #define MOST_MAP_BYTES ((size_t)1 << 40)
 
 static void check_auth_token(struct config *c)
@@ -54,18 +63,53 @@ static const struct check_step steps[] = {
      "--audit-log must be a file in a writable directory, - for standard output, or unix:SOCKET", LIMIT_S},
     {"listeners", check_listeners, "listen on an address of this machine and on a port that nothing else uses",
      LIMIT_S},
-    {"backups", check_backup_destination, "correct --backup-dir", LIMIT_S},
+    {"backups", check_backup_destination, "correct --backup-dir", BACKUP_LIMIT_S},
 };
 
-int check_config(int argc, char **argv, char **env)
+static bool is_variable_name(const char *name)
 {
-    struct config config;
+    size_t len = 0;
+    while (isalnum((unsigned char)name[len]) || name[len] == '_') {
+        len++;
+    }
+    return len > 0 && name[len] == '\0' && !isdigit((unsigned char)*name);
+}
+
+/* Sets the variables as systemd does. The S3 client reads its own from the environment of the process. */
+static bool take_env_file(struct arena *arena, const char *path)
+{
+    struct buffer content = {0};
+    const int error = read_file(path, MAX_ENV_FILE_BYTES, &content, NULL);
+    const char *text = buffer_move_text(&content, arena);
+    if (error != 0) {
+        log_error("cannot read the environment file", log_str("error", strerror(error)), log_str("path", path),
+                  log_str("advice", "correct --env-file, or let this user read the file"));
+        return false;
+    }
+    for (struct env_assignment each; env_file_next(arena, &text, &each);) {
+        if (is_variable_name(each.name)) {
+            CHECK(setenv(each.name, each.value, 1) == 0);
+        } else {
+            log_warn("systemd ignores a line of the environment file", log_str("path", path),
+                     log_str("advice", "write each variable as NAME=VALUE, without `export`"));
+        }
+    }
+    return true;
+}
+
+int check_config(int argc, char **argv)
+{
+    struct config config = {0};
+    struct arena arena = {0};
     report_begin(&settings);
-    env_sanitize_environment(env);
-    const bool readable = config_load_for_check(&config, argc, argv, env);
+    const char *env_file = config_env_file_of(&arena, argc, argv);
+    bool readable = *env_file == '\0' || take_env_file(&arena, env_file);
+    env_sanitize_environment(environ);
+    readable = readable && config_load_for_check(&config, argc, argv, environ);
     for (size_t i = 0; readable && i < sizeof steps / sizeof steps[0]; i++) {
         report_run(&steps[i], &config);
     }
     config_free(&config);
+    arena_free(&arena);
     return report_end();
 }

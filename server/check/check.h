@@ -4,6 +4,6 @@
 
 /* Prints the report on stdout. Returns the exit status: 1 if there is an error, otherwise 0. The process must not have
  * started a thread. */
-int check_config(int argc, char **argv, char **env);
+int check_config(int argc, char **argv);
 
 #endif

@@ -250,6 +250,17 @@ const char *config_file_of(struct arena *arena, int argc, char **argv, char **en
     return path;
 }
 
+const char *config_env_file_of(struct arena *arena, int argc, char **argv)
+{
+    struct config c = {0};
+    struct flags_given given = {.set = arena_zalloc(&c.arena, flag_count)};
+    flags_set_defaults(&c, true);
+    flags_parse_all(&c, argc, argv, &given);
+    const char *path = arena_printf(arena, "%s", c.env_file);
+    config_free(&c);
+    return path;
+}
+
 const char *config_load_for_tool(struct config *c, int argc, char **argv, char **env)
 {
     *c = (struct config){0};
@@ -299,6 +310,10 @@ int config_load(struct config *c, int argc, char **argv, char **env)
     if (error == NULL && c->print_version) {
         version_print_server();
         return 0;
+    }
+    if (error == NULL && *c->env_file != '\0') {
+        error = "--env-file works only with --check-config; to start a member, name the file as EnvironmentFile= in "
+                "its unit";
     }
     if (error == NULL) {
         const char *file = flags_file(c, env);

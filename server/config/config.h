@@ -144,7 +144,7 @@ struct config {
 
     /* raw strings that are parsed into the fields above */
     const char *log_level_text, *log_format_text, *logger;
-    const char *config_file;
+    const char *config_file, *env_file;
     struct bytes config_text; /* what that file held */
     bool print_version, check_config;
 };
@@ -165,6 +165,8 @@ const char *config_load_for_tool(struct config *c, int argc, char **argv, char *
 const char *config_load_text(struct config *c, struct bytes text);
 /* The configuration file that the command line or the environment names, or "". */
 const char *config_file_of(struct arena *arena, int argc, char **argv, char **env);
+/* The value of --env-file, or "". */
+const char *config_env_file_of(struct arena *arena, int argc, char **argv);
 
 /* Whether the command line has --check-config. No variable or configuration file can ask for a check. */
 bool config_asks_for_check(int argc, char **argv);

@@ -61,8 +61,9 @@ static const struct key {
 };
 
 /* Flags that are accepted only on the command line. */
-static const char *const no_keys[] = {"config-file",        "version",     "discovery-fallback", "raft-read-timeout",
-                                      "raft-write-timeout", "check-config"};
+static const char *const no_keys[] = {
+    "config-file",  "version", "discovery-fallback", "raft-read-timeout", "raft-write-timeout",
+    "check-config", "env-file"};
 
 #define CLIENT_ALLOWED_CN "client-transport-security.allowed-cn"
 const struct flag_info file_keys_client_allowed_cn = {

@@ -269,6 +269,9 @@ const struct flag_info flag_table[] = {
     {"check-config", FLAG_BOOL, FLAG_OWN, "false", NULL, AT(check_config), OWN,
      "check the settings, files, certificates and backup destination, change nothing, and exit with 0 or 1; works only "
      "on the command line", FLAG_MAY_DIFFER},
+    {"env-file", FLAG_STRING, FLAG_OWN, "", NULL, AT(env_file), OWN,
+     "with --check-config: first set the variables in this systemd environment file; works only on the command line",
+     FLAG_MAY_DIFFER},
     {"bootstrap-file", FLAG_STRING, FLAG_OWN, "", NULL, AT(bootstrap_file), OWN,
      "bootstrap a new cluster only if this file exists, and remove the file afterward; without the file, a member that "
      "has no data joins its peers or waits for them; empty = bootstrap whenever etcd would", FLAG_MAY_DIFFER},

@@ -57,10 +57,10 @@ static const char *take_variable(struct config *c, const struct flag_info *flag,
     return NULL;
 }
 
-/* --check-config has no environment variable, which could turn the start of a member into a mere check. */
+/* --check-config and --env-file have no variables, which could turn the start of a member into a mere check. */
 static bool has_variable(const struct flag_info *flag)
 {
-    return flag->field != offsetof(struct config, check_config);
+    return flag->field != offsetof(struct config, check_config) && flag->field != offsetof(struct config, env_file);
 }
 
 /* Whether the variable applies despite a configuration file. ETCD_FORCE_NEW_CLUSTER can only turn the setting on. */

@@ -16,6 +16,7 @@
 #include <openssl/hmac.h>
 #include <openssl/x509.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #define STAMP "# sha256 "
 #define MAX_FILE_BYTES ((size_t)1 << 20)
@@ -166,12 +167,16 @@ Kedgepb__SetupFiles *setup_files_parse(struct arena *arena, struct bytes yaml, c
 
 /* --- files -------------------------------------------------------------------------------------------------------- */
 
-const char *setup_files_beside(struct arena *arena, const char *path, const char *name)
+static const char *path_beside(struct arena *arena, const char *path, const char *name)
 {
     const char *slash = strrchr(path, '/');
-    const char *other = arena_printf(arena, "%.*s%s", slash == NULL ? 0 : (int)(slash + 1 - path), path, name);
+    return arena_printf(arena, "%.*s%s", slash == NULL ? 0 : (int)(slash + 1 - path), path, name);
+}
+
+const char *setup_files_beside(struct arena *arena, const char *path, const char *name)
+{
     struct buffer content = {0};
-    if (read_file(other, MAX_FILE_BYTES, &content, NULL) != 0) {
+    if (read_file(path_beside(arena, path, name), MAX_FILE_BYTES, &content, NULL) != 0) {
         content.len = 0;
     }
     return buffer_move_text(&content, arena);
@@ -194,6 +199,16 @@ static void list_cas(struct arena *arena, const char *text, Kedgepb__SetupFiles 
     ERR_clear_error(); /* this thread also runs TLS handshakes */
 }
 
+void setup_files_add_certificates(struct arena *arena, Kedgepb__SetupFiles *files, const char *certificate,
+                                  const char *key, const char *cas)
+{
+    files->certificates = setup_files_checksum(arena, bytes_str(arena_printf(arena, "%s%s%s", certificate, key, cas)));
+    if (*certificate != '\0') {
+        files->member_certificate = setup_files_checksum(arena, bytes_str(certificate));
+    }
+    list_cas(arena, cas, files);
+}
+
 Kedgepb__SetupFiles *setup_files_read(struct arena *arena, const char *config_file)
 {
     struct buffer yaml = {0};
@@ -203,10 +218,10 @@ Kedgepb__SetupFiles *setup_files_read(struct arena *arena, const char *config_fi
     if (error != 0) {
         files->error = arena_printf(arena, "%s", address_error(error));
     }
-    const char *cas = setup_files_beside(arena, config_file, "ca.crt");
-    const char *all = arena_printf(arena, "%s%s%s", setup_files_beside(arena, config_file, "member.crt"),
-                                   setup_files_beside(arena, config_file, "member.key"), cas);
-    files->certificates = setup_files_checksum(arena, bytes_str(all));
-    list_cas(arena, cas, files);
+    setup_files_add_certificates(arena, files, setup_files_beside(arena, config_file, "member.crt"),
+                                 setup_files_beside(arena, config_file, "member.key"),
+                                 setup_files_beside(arena, config_file, "ca.crt"));
+    struct stat key;
+    files->key_is_exposed = stat(path_beside(arena, config_file, "member.key"), &key) == 0 && (key.st_mode & S_IROTH);
     return files;
 }

@@ -13,6 +13,9 @@
 
 /* Describes the texts of kedge.yaml and kedge.env. */
 Kedgepb__SetupFiles *setup_files_parse(struct arena *arena, struct bytes yaml, const char *environment);
+/* Adds the texts of member.crt, member.key and ca.crt to a description. */
+void setup_files_add_certificates(struct arena *arena, Kedgepb__SetupFiles *files, const char *certificate,
+                                  const char *key, const char *cas);
 /* Describes a configuration file, and the files next to it. */
 Kedgepb__SetupFiles *setup_files_read(struct arena *arena, const char *config_file);
 /* The text of the file `name` in the directory of `path`; "" if it cannot be read. */

@@ -31,6 +31,7 @@ host=${{1#root@}}
 shift
 [ -e {top}/"$host"/pid ] || {{ echo "ssh: no host $host" >&2; exit 255; }}
 # Like ssh, it reads its input even if the command does not.
+[ ! -e {top}/greeting ] || cat {top}/greeting
 cat | nsenter --net --mount --target "$(cat {top}/"$host"/pid)" env -i PATH="$PATH" sh -c "$*"
 """
 RUNUSER = """#!/bin/sh
@@ -42,7 +43,11 @@ supervise() {{
     set -a
     eval "$(sed -n 's/^Environment=//p' {unit})"
     for file in $(sed -n 's/^EnvironmentFile=-//p' {unit}); do
-        [ ! -e "$file" ] || . "$file"
+        [ ! -e "$file" ] || while IFS= read -r variable; do
+            [ -z "$variable" ] || export "$variable"
+        done <<END
+$(sed -nE 's/^([A-Z_0-9]+)=["'\\'']?([^"'\\'']*).*/\\1=\\2/p' "$file" 2>/dev/null)
+END
     done
     while [ -e $run/wanted ] && [ ! -e {top}/closed ]; do
         mkdir -p -m 700 /var/lib/kedge

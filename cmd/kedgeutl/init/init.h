@@ -18,6 +18,11 @@ struct init {
     struct init_rotation rotation; /* owns the CAs */
     struct init_tree tree;
     const char *notes; /* lines to print once the files are written */
+
+    bool dry_run, renews;
+    bool in_git;                 /* git tracks files of the directory */
+    const char *missing_secrets; /* a line for each secret that this run needs and this copy lacks */
+    bool lacks_ca_key;           /* a dry run has left out a certificate for that reason */
 };
 
 #define init_fail(init, ...) init_tree_fail(&(init)->tree, arena_printf((init)->arena, __VA_ARGS__))
@@ -53,14 +58,34 @@ const char *init_adopt(struct init *init);
 /* --add NAME=ADDRESS. Afterward the cluster has the members of members/, and then the new one. */
 void init_add(struct init *init, const char *argument);
 
-/* --- init_generate.c ---------------------------------------------------------------------------------------------- */
+/* --- init_secrets.c ----------------------------------------------------------------------------------------------- */
+
+/* Adds the lines that .gitignore lacks. Call it before any secret is added to the tree. */
+void init_secrets_ignore(struct init *init);
+/* Sets init->in_git. */
+void init_secrets_ask_git(struct init *init);
+/* Whether a missing secret is probably in another copy of the directory: in git, or in a dry run without the CA's key. */
+bool init_secrets_come_separately(const struct init *init);
+void init_secrets_note_missing(struct init *init, const char *directory, const char *name);
+/* Makes the secrets private, unless this is a dry run. Warns of those that git tracks. */
+void init_secrets_protect(struct init *init);
+
+/* --- init_backup_key.c -------------------------------------------------------------------------------------------- */
 
 /* The public key for a member whose settings have none. Creates the key pair if the cluster has none. */
-const char *init_generate_recipient(struct init *init);
+const char *init_backup_key_recipient(struct init *init);
+/* Warns if the key that decrypts the present backups would not decrypt the member's next ones. `found` is the member
+ * as it was, or NULL. */
+void init_backup_key_check(struct init *init, const struct init_member *found, const struct init_member *member);
+
+/* --- init_generate.c ---------------------------------------------------------------------------------------------- */
+
 /* A member's kedge.yaml, and its kedge.env if that is missing. `edits` are settings that cluster.yaml lacks. */
 void init_generate_member(struct init *init, struct init_member *member, const struct init_settings *edits);
 /* Every file but cluster.yaml and the certificates. Sets aside the members and clients that are gone. */
 void init_generate_configuration(struct init *init);
+/* The text of admin/env. */
+const char *init_generate_admin_env(struct init *init);
 
 /* --- init_certificates.c ------------------------------------------------------------------------------------------ */
 

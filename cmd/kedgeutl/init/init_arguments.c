@@ -21,12 +21,14 @@ const char commands_init_about[] =
     "agree with it, and issues the certificates that are missing, no longer fit or expire within 45 days. It\n"
     "derives cluster.yaml if there is none. Every file that is replaced or removed is kept in previous/.\n"
     "It then asks the running members, and prints the commands that remain as a script. It changes no cluster.\n"
+    "A refused update writes nothing. The directory can be kept in git: its .gitignore leaves out the secrets.\n"
     "\n"
     "--rotate-ca replaces the CA without downtime, in four stages: trust, clients, members and drop. Each stage\n"
     "asks the members whether the one before is complete, replaces the certificates in the directory, and prints\n"
     "what to copy. A stage can be repeated.\n"
     "\n"
     "  kedgeutl init prod a=db1 b=db2 c=db3 --backup-dir s3://my-bucket/prod\n"
+    "  kedgeutl init prod --update --dry-run\n"
     "  kedgeutl init prod --update\n"
     "  kedgeutl init prod --update --renew\n"
     "  kedgeutl init prod --rotate-ca trust";
@@ -38,7 +40,9 @@ const struct cli_flag commands_init_flags[] = {
     {"cluster-name", 0, CLI_STRING, "", NULL, false, "the name that the status page shows (default: the directory's name)"},
     {"config-dir", 0, CLI_STRING, UNIT_CONFIG_DIR, NULL, false, "where each member's directory will be on its host"},
     {"data-dir", 0, CLI_STRING, UNIT_DATA_DIR, NULL, false, "each member's data directory on its host"},
+    {"dry-run", 0, CLI_BOOL, "false", NULL, false, "with --update: show what would change, and write nothing; works without the secrets"},
     {"force", 0, CLI_BOOL, "false", NULL, false, "with --rotate-ca: enter the next stage without asking the members; with --update: overwrite edits on the hosts"},
+    {"remove-members", 0, CLI_BOOL, "false", NULL, false, "with --update: permit the removal of more than one member"},
     {"renew", 0, CLI_BOOL, "false", NULL, false, "issue new certificates from the same CA; without --update, also copy them to renewal-N"},
     {"rotate-ca", 0, CLI_STRING, "", NULL, false, "enter this stage of a CA rotation: trust, clients, members or drop"},
     {"update", 0, CLI_BOOL, "false", NULL, false, "make the directory agree with its cluster.yaml, and print the commands that remain"},
@@ -63,6 +67,9 @@ const char *init_arguments_check(struct cli_call *call)
     }
     if (!rotate && !update && cli_given(call, "force")) {
         return "--force applies only to --rotate-ca and --update";
+    }
+    if (!update && (cli_given(call, "dry-run") || cli_given(call, "remove-members"))) {
+        return "--dry-run and --remove-members apply only to --update";
     }
     if (renew && (add || call->arg_count > 1)) {
         return "--renew takes only the directory, and renews the certificates of all members in it";

@@ -147,7 +147,9 @@ const char *init_ca_load(struct init_ca *ca, struct arena *arena, const char *di
         return error;
     }
     if (ca->key != NULL && X509_check_private_key(ca->certificate, ca->key) != 1) {
-        return arena_printf(arena, "%s is not the key of %s", key_path, cert_path);
+        return arena_printf(
+            arena, "%s is not the key of %s; if the CA was rotated in another copy of the directory, get its key",
+            key_path, cert_path);
     }
     struct tm utc;
     const ASN1_TIME *not_after = X509_get0_notAfter(ca->certificate);

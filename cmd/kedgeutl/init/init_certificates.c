@@ -75,17 +75,26 @@ static bool names_hosts(X509 *certificate, const struct url_list *urls)
     return all;
 }
 
-/* `directory` has the certificate's key, unless a run was interrupted between the two files. */
-static bool fits(struct init *init, const struct holder *holder, const char *directory, X509 *certificate)
+/* The key is missing if a run was interrupted between the two files, or if only the certificate was pulled. */
+static bool has_key(struct init *init, const struct holder *holder, const char *directory, X509 *certificate)
 {
     BIO *in = open_file(init, directory, holder->key);
     EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, NULL, INIT_NO_PASSWORD);
-    const bool has_key = key != NULL && X509_check_private_key(certificate, key) == 1;
+    const bool matches = key != NULL && X509_check_private_key(certificate, key) == 1;
     EVP_PKEY_free(key);
     BIO_free(in);
+    return matches;
+}
+
+static bool is_from(const struct init_ca *ca, X509 *certificate)
+{
+    return X509_verify(certificate, X509_get0_pubkey(ca->certificate)) == 1;
+}
+
+static bool fits(const struct holder *holder, X509 *certificate)
+{
     const struct init_member *member = holder->member;
-    return has_key && has_name(certificate, holder->common_name) &&
-           X509_verify(certificate, X509_get0_pubkey(holder->ca->certificate)) == 1 &&
+    return has_name(certificate, holder->common_name) && is_from(holder->ca, certificate) &&
            (member == NULL ||
             (names_hosts(certificate, &member->peer_urls) && names_hosts(certificate, &member->client_urls)));
 }
@@ -100,6 +109,37 @@ static bool is_due(const struct init_ca *ca, const X509 *certificate)
            ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate), now) > 0;
 }
 
+/* Only a renewal replaces a key that another administrator may have. init itself needs no client's key but the admin's. */
+static bool needs_new_key(struct init *init, const struct holder *holder, X509 *certificate)
+{
+    if (has_key(init, holder, holder->directory, certificate)) {
+        return false;
+    }
+    if (!init_secrets_come_separately(init)) {
+        return true;
+    }
+    if (holder->member != NULL || strcmp(holder->directory, INIT_ADMIN) == 0) {
+        init_secrets_note_missing(init, holder->directory, holder->key);
+    } else if (init_tree_read(&init->tree, holder->directory, holder->key) != NULL) {
+        init_note(init, "Warning: %s/%s/%s is not the key of its certificate. Get the current one before you use it.",
+                  init->root, holder->directory, holder->key);
+    }
+    return false;
+}
+
+/* A renewal that is merely due must not keep a run from repairing the cluster. */
+static bool is_renewed_now(struct init *init, const struct holder *holder, const X509 *certificate)
+{
+    if (!is_due(holder->ca, certificate)) {
+        return false;
+    }
+    if (holder->ca->key == NULL) {
+        init_note(init, "Warning: %s/%s/%s is due for renewal, which needs the CA's key.", init->root,
+                  holder->directory, holder->certificate);
+    }
+    return holder->ca->key != NULL;
+}
+
 static bool must_issue(struct init *init, const struct holder *holder, enum init_issue issue)
 {
     X509 *certificate = issue == INIT_ISSUE_ALL ? NULL : read_certificate(init, holder->directory, holder->certificate);
@@ -107,8 +147,9 @@ static bool must_issue(struct init *init, const struct holder *holder, enum init
         return true;
     }
     bool must = false;
-    if (fits(init, holder, holder->directory, certificate)) {
-        must = issue == INIT_ISSUE_OWN || (issue == INIT_ISSUE_NEEDED && is_due(holder->ca, certificate));
+    if (fits(holder, certificate)) {
+        must = issue == INIT_ISSUE_OWN || (issue == INIT_ISSUE_NEEDED && is_renewed_now(init, holder, certificate)) ||
+               needs_new_key(init, holder, certificate);
     } else if (init_trust_is_own(init, certificate)) {
         must = true;
     } else {
@@ -122,16 +163,35 @@ static bool must_issue(struct init *init, const struct holder *holder, enum init
 static void generate(struct init *init, const struct holder *holder, enum init_issue issue)
 {
     init_trust_generate(init, holder->ca, holder->directory, holder->member == NULL ? NULL : holder->member->extra_cas);
+    if (issue == INIT_ISSUE_ALL && holder->ca->key == NULL) { /* a rotation that replaces a lost CA */
+        issue = INIT_ISSUE_UNFIT;
+    }
     if (!must_issue(init, holder, issue)) {
         return;
     }
-    if (holder->ca->key == NULL) {
+    if (holder->ca->key == NULL && init->dry_run) {
+        init_note(init, "Would write %s/%s/%s, with the CA's key.", init->root, holder->directory, holder->certificate);
+        init->lacks_ca_key = true;
+    } else if (holder->ca->key == NULL) {
         init_tree_fail(&init->tree, holder->ca->missing_key);
     } else if (holder->member != NULL) {
         init_ca_issue_member(holder->ca, &init->tree, holder->directory, holder->member);
     } else {
         init_ca_issue_client(holder->ca, &init->tree, holder->directory, holder->common_name);
     }
+}
+
+/* If the old CA's key is lost, a client without a certificate from it gets one from the new CA a stage early. */
+static const struct init_ca *client_ca(struct init *init, const struct holder *holder)
+{
+    const struct init_rotation *rotation = &init->rotation;
+    if (rotation->stage != INIT_STAGE_TRUST) {
+        return holder->ca;
+    }
+    X509 *certificate = read_certificate(init, holder->directory, holder->certificate);
+    const bool is_early = certificate == NULL ? rotation->old.key == NULL : is_from(&rotation->next, certificate);
+    X509_free(certificate);
+    return is_early ? &rotation->next : holder->ca;
 }
 
 void init_certificates_member(struct init *init, const struct init_member *member, enum init_issue issue)
@@ -147,7 +207,8 @@ void init_certificates_all(struct init *init, enum init_issue members, enum init
     }
     for (size_t i = 0; i < init->cluster.client_count; i++) {
         struct init_client *client = &init->cluster.clients[i];
-        const struct holder holder = of_client(init, client);
+        struct holder holder = of_client(init, client);
+        holder.ca = client_ca(init, &holder);
         if (strcmp(client->user, "root") != 0 &&
             init_tree_read(&init->tree, holder.directory, holder.certificate) == NULL &&
             strcmp(client->name, INIT_PROMETHEUS) != 0) {
@@ -198,8 +259,8 @@ void init_certificates_take_renewals(struct init *init)
                               ? -1
                               : ASN1_TIME_compare(X509_get0_notBefore(renewed), X509_get0_notBefore(current));
         /* Within one second, the renewal is the later one, unless --update may have issued the other. */
-        if ((order > 0 || (order == 0 && init->text == NULL)) && fits(init, &holder, from, renewed) &&
-            init_trust_is_own(init, current)) {
+        if ((order > 0 || (order == 0 && init->text == NULL)) && fits(&holder, renewed) &&
+            has_key(init, &holder, from, renewed) && init_trust_is_own(init, current)) {
             copy_files(init, &holder, from, holder.directory, init_trust_extras(init, holder.directory));
         }
         X509_free(renewed);

@@ -1,6 +1,8 @@
 /* The description of a cluster, as cluster.yaml gives it. The directory of `kedgeutl init` has:
  *
  *     cluster.yaml
+ *     .gitignore      see init_secrets.c
+ *     steps.sh        the functions of the script that --update prints
  *     members/NAME/   kedge.yaml, kedge.env, ca.crt, member.crt, member.key; bootstrap/pending for the first members
  *     admin/          ca.crt, client.crt, client.key, env
  *     clients/NAME/   ca.crt, client.crt, client.key; prometheus.yml for the client prometheus
@@ -13,6 +15,7 @@
 #include "cmd/kedgeutl/init/init_members.h"
 
 #define INIT_CLUSTER_FILE "cluster.yaml"
+#define INIT_STEPS_FILE "steps.sh"
 #define INIT_ADMIN "admin"
 #define INIT_PROMETHEUS "prometheus"
 #define INIT_MEMBER_CN "kedge-member"

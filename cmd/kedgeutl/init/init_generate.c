@@ -1,7 +1,6 @@
 /* Generates the configuration files that cluster.yaml describes, without losing what someone has changed in them. */
 #include "cmd/kedgeutl/init/init.h"
 #include "server/startup/bootstrap_file.h"
-#include "snapshot/stream/age.h"
 
 /* The first line that starts with `prefix`, without its end; empty if there is none. */
 static struct bytes line_with(const char *text, const char *prefix)
@@ -22,40 +21,13 @@ static const char *replace_line(struct arena *arena, const char *text, struct by
                : arena_printf(arena, "%.*s%.*s%s", (int)(at - text), text, (int)line.len, line.data, at + old.len);
 }
 
-/* --- the backup key ----------------------------------------------------------------------------------------------- */
-
-const char *init_generate_recipient(struct init *init)
-{
-    const char *identity = init_tree_read(&init->tree, ".", INIT_BACKUP_KEY), *recipient;
-    if (identity != NULL) {
-        struct age_keys keys = {0};
-        const char *error = age_identities_parse(init->arena, bytes_str(identity), &keys);
-        if (error != NULL) {
-            init_fail(init, "%s/" INIT_BACKUP_KEY ": %s; restore it, or set backup-encrypt", init->root, error);
-        }
-        return error != NULL ? "" : age_recipient_of(init->arena, keys.secrets[0]);
-    }
-    /* The key may have been moved to a safe place. */
-    for (const char **name = init_tree_list(&init->tree, "members", ""); *name != NULL; name++) {
-        struct init_member found;
-        if (init_directory_member(init, *name, &found) &&
-            *init_settings_text(&found.settings, "backup-encrypt") != '\0') {
-            return init_settings_text(&found.settings, "backup-encrypt");
-        }
-    }
-    age_key_generate(init->arena, &identity, &recipient);
-    init_tree_add(&init->tree, ".", INIT_BACKUP_KEY, INIT_SECRET,
-                  arena_printf(init->arena, "# public key: %s\n%s\n", recipient, identity));
-    return recipient;
-}
+/* --- members ------------------------------------------------------------------------------------------------------ */
 
 static const char *recipient_for(struct init *init, const struct init_member *member)
 {
     const struct init_settings all = init_config_settings(init->arena, &init->cluster, member, "new", "missing");
-    return strcmp(init_settings_text(&all, "backup-encrypt"), "missing") == 0 ? init_generate_recipient(init) : "";
+    return strcmp(init_settings_text(&all, "backup-encrypt"), "missing") == 0 ? init_backup_key_recipient(init) : "";
 }
-
-/* --- members ------------------------------------------------------------------------------------------------------ */
 
 static void check_edits(struct init *init, const struct init_member *found, const struct init_member *member)
 {
@@ -98,6 +70,7 @@ static void warn_if_deleted(struct init *init, const char *name)
 {
     const char *directory = init_member_directory(init->arena, name);
     if (init_tree_read(&init->tree, directory, "kedge.env") == NULL &&
+        init_tree_read(&init->tree, directory, "kedge.yaml") == NULL &&
         init_tree_original(&init->tree, directory, "kedge.yaml") != NULL) {
         init_note(init,
                   "Warning: %s was gone, and is written again. If %s has left the cluster for good, remove it "
@@ -107,7 +80,8 @@ static void warn_if_deleted(struct init *init, const char *name)
 }
 
 /* kedge.env has the operator's secrets. An existing one is never changed, and a new member gets a copy of one. */
-static void generate_environment(struct init *init, const struct init_member *member, const char *directory)
+static void generate_environment(struct init *init, const struct init_member *member, const char *directory,
+                                 bool exists)
 {
     const char *variable = init_config_variable(init->arena, member);
     const char *text = init_tree_read(&init->tree, directory, "kedge.env");
@@ -116,6 +90,10 @@ static void generate_environment(struct init *init, const struct init_member *me
             init_note(init, "Warning: init does not change %s/%s/kedge.env. It should have: %s", init->root, directory,
                       variable);
         }
+        return;
+    }
+    if (exists && init_secrets_come_separately(init) && !init->renews) {
+        init_secrets_note_missing(init, directory, "kedge.env");
         return;
     }
     for (const char **name = init_tree_list(&init->tree, "members", ""); text == NULL && *name != NULL; name++) {
@@ -145,6 +123,7 @@ void init_generate_member(struct init *init, struct init_member *member, const s
         check_edits(init, &found, member);
         check_move(init, &found, member);
     }
+    init_backup_key_check(init, exists ? &found : NULL, member);
     const char *original = init_config_member(arena, &member->settings);
     init_settings_put_all(arena, &member->settings, edits);
     member->yaml = edits->count == 0 ? original : init_config_body(init_config_member(arena, &member->settings));
@@ -154,7 +133,7 @@ void init_generate_member(struct init *init, struct init_member *member, const s
     member->uses_unit = init_config_uses_unit(member);
     init_tree_add(&init->tree, directory, "kedge.yaml", INIT_SECRET, member->yaml);
     init_tree_add_original(&init->tree, directory, "kedge.yaml", original);
-    generate_environment(init, member, directory);
+    generate_environment(init, member, directory, exists);
 }
 
 /* --- clients ------------------------------------------------------------------------------------------------------ */
@@ -201,6 +180,12 @@ static void set_aside_unlisted(struct init *init)
     }
 }
 
+const char *init_generate_admin_env(struct init *init)
+{
+    return init_config_client(init->arena, &init->cluster.members,
+                              arena_printf(init->arena, "%s/" INIT_ADMIN, init->absolute));
+}
+
 void init_generate_configuration(struct init *init)
 {
     static const char *const variables[] = {
@@ -211,10 +196,7 @@ void init_generate_configuration(struct init *init)
         warn_if_deleted(init, members->items[i].name);
         init_generate_member(init, &members->items[i], &(struct init_settings){0});
     }
-    generate_lines(
-        init, INIT_ADMIN, "env",
-        init_config_client(init->arena, members, arena_printf(init->arena, "%s/" INIT_ADMIN, init->absolute)),
-        variables);
+    generate_lines(init, INIT_ADMIN, "env", init_generate_admin_env(init), variables);
     if (init_cluster_client(&init->cluster, INIT_PROMETHEUS) != NULL) {
         generate_lines(init, "clients/" INIT_PROMETHEUS, "prometheus.yml", init_config_prometheus(init->arena, members),
                        targets);

@@ -25,7 +25,7 @@ static void print_copy(const struct init *init, const char *parent, const struct
     const char *remote = start ? "mkdir " UNIT_CONFIG_DIR " && tar -xC " UNIT_CONFIG_DIR
                                  " && systemctl enable --now --no-block kedge"
                                : "tar -xC " UNIT_CONFIG_DIR;
-    printf("  tar -cC %s --owner=kedge --group=kedge . | ssh root@%s '%s'\n",
+    printf("  tar -cC %s --owner=kedge --group=kedge --mode=go= . | ssh root@%s '%s'\n",
            shown(init, arena_printf(arena, "%s/%s", parent, member->name)), host_of(member), remote);
 }
 
@@ -102,7 +102,8 @@ void init_print_created(const struct init *init)
            "  members/NAME/   each member's configuration and certificate, for %s on its host\n"
            "  admin/          a client certificate with full access, for kedgectl\n"
            "  clients/NAME/   certificates for kube-apiserver and Prometheus, and a scrape configuration\n"
-           "  ca/             the CA, which issues certificates; keep it off the members\n",
+           "  ca/             the CA, which issues certificates; keep it off the members\n"
+           "  .gitignore      leaves out the secrets, so that the rest can be kept in git\n",
            init->cluster.config_dir);
     if (backups) {
         printf("  backup-key.txt  the only key that decrypts the backups; store a copy in a safe place\n");
@@ -247,25 +248,43 @@ static struct init_settings changed_settings(struct arena *arena, const struct i
     return both ? init_settings_changes(arena, &before.settings, &after.settings) : (struct init_settings){0};
 }
 
+/* Keys change with their certificates, and the other files here are init's own records. */
+static bool is_worth_a_line(const struct init_file *file)
+{
+    if (file->path[0] == '.') {
+        return strcmp(file->path, ".gitignore") == 0;
+    }
+    return strstr(file->path, "/member.key") == NULL && strstr(file->path, "/client.key") == NULL &&
+           strcmp(file->path, INIT_STEPS_FILE) != 0;
+}
+
+static void print_change(const struct init *init, const struct init_file *file, const struct init_settings *changes)
+{
+    if (file->text == NULL) {
+        fprintf(stderr, "%s %s\n", init->dry_run ? "Would set aside" : "Set aside", shown(init, file->path));
+        return;
+    }
+    fprintf(stderr, "%s %s", init->dry_run ? "Would write" : "Wrote", shown(init, file->path));
+    for (size_t i = 0; i < changes->count; i++) {
+        fprintf(stderr, "%s%s", i == 0 ? ": " : ", ", changes->items[i].path);
+    }
+    if (strcmp(file->path, INIT_BACKUP_KEY) == 0) {
+        fprintf(stderr, ", the only key that decrypts the backups. Store a copy in a safe place.");
+    }
+    fprintf(stderr, "\n");
+}
+
 /* Standard output is for the commands that remain. */
 void init_print_updated(const struct init *init)
 {
     const char *backup_dir = "";
-    bool any = false, trust = false;
+    bool any = init->lacks_ca_key, trust = false;
     for (const struct init_file *file = init->tree.files; file != NULL; file = file->next) {
-        if (file->path[0] == '.' || strstr(file->path, "/member.key") != NULL ||
-            strstr(file->path, "/client.key") != NULL) {
+        if (!is_worth_a_line(file)) {
             continue;
         }
         const struct init_settings changes = changed_settings(init->arena, file);
-        fprintf(stderr, "%s %s", file->text == NULL ? "Set aside" : "Wrote", shown(init, file->path));
-        for (size_t i = 0; i < changes.count; i++) {
-            fprintf(stderr, "%s%s", i == 0 ? ": " : ", ", changes.items[i].path);
-        }
-        fprintf(stderr, "%s\n",
-                strcmp(file->path, INIT_BACKUP_KEY) == 0
-                    ? ", the only key that decrypts the backups. Store a copy in a safe place."
-                    : "");
+        print_change(init, file, &changes);
         backup_dir = *backup_dir != '\0' ? backup_dir : init_settings_text(&changes, "backup-dir");
         trust |= strcmp(file->path, INIT_ADMIN "/ca.crt") == 0;
         any = true;

@@ -31,7 +31,7 @@ static const char *path_of(const struct init_rotation *r, const char *name)
 
 static const char *new_ca_path(const struct init_rotation *r, enum init_stage stage)
 {
-    return arena_printf(r->arena, "%s/new-ca-%s", r->root, init_stage_name(stage));
+    return arena_printf(r->arena, "%s/" INIT_NEW_CA "%s", r->root, init_stage_name(stage));
 }
 
 static const char *command_for(const struct init_rotation *r, enum init_stage stage)
@@ -49,6 +49,23 @@ static void set_stage(struct init_rotation *r, enum init_stage stage)
     r->next.also_trusted = stage == INIT_STAGE_DROP ? NULL : r->old.certificate;
 }
 
+bool init_rotation_is_leftover(const struct init_rotation *r, const char *name)
+{
+    struct init_tree tree = {.arena = r->arena, .root = r->root};
+    const char *key = init_tree_read(&tree, name, "ca.key");
+    if (key == NULL || init_tree_read(&tree, name, "ca.crt") != NULL || tree.error != NULL) {
+        return false;
+    }
+    for (const char **path = init_tree_find(&tree, "ca.crt"); *path != NULL; path++) {
+        const char *directory = arena_printf(r->arena, "./%.*s", (int)(strlen(*path) - strlen("ca.crt")), *path);
+        const char *other = init_tree_read(&tree, directory, "ca.key");
+        if (other != NULL && strcmp(other, key) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *init_rotation_load(struct init_rotation *r)
 {
     enum init_stage found = INIT_STAGE_NONE;
@@ -58,6 +75,15 @@ const char *init_rotation_load(struct init_rotation *r)
                 return arena_printf(r->arena, "cannot read %s: %s", r->root, strerror(errno));
             }
             continue;
+        }
+        if (init_rotation_is_leftover(r, strrchr(new_ca_path(r, stage), '/') + 1)) {
+            continue;
+        }
+        if (access(arena_printf(r->arena, "%s/ca.crt", new_ca_path(r, stage)), F_OK) != 0 && errno == ENOENT) {
+            return arena_printf(r->arena,
+                                "%s has no ca.crt. If the rotation went on in another copy of the directory, get its "
+                                "secrets",
+                                new_ca_path(r, stage));
         }
         if (found != INIT_STAGE_NONE) {
             return arena_printf(r->arena, "both %s and %s exist; move away the one that is not part of this rotation",

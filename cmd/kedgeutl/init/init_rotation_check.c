@@ -35,7 +35,8 @@ static const Kedgepb__Vitals *ask(struct survey *survey, const struct init_membe
     Kedgepb__VitalsRequest request = KEDGEPB__VITALS_REQUEST__INIT;
     ProtobufCMessage *response = NULL;
     struct client_status status;
-    struct client *client = init_ask_client(arena, survey->rotation->root, member->client_urls.items[0].text);
+    struct init_tree stored = {.arena = arena, .root = survey->rotation->root};
+    struct client *client = init_ask_client(&stored, member->client_urls.items[0].text);
     enum grpc_code code = client_unary(client, "/kedgepb.Insight/Vitals", INIT_ASK_TIMEOUT_MS, &request.base,
                                        &kedgepb__vitals__descriptor, arena, &response, &status);
     const Kedgepb__Vitals *vitals = code == GRPC_OK ? (const Kedgepb__Vitals *)response : NULL;

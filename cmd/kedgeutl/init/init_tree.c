@@ -3,9 +3,14 @@
 
 #include "base/buffer_move.h"
 #include "base/os/read_file.h"
+#include "base/os/write_all.h"
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 
 #define MAX_FILE_BYTES ((size_t)1 << 20)
 
@@ -60,6 +65,24 @@ const char *init_tree_read(struct init_tree *tree, const char *directory, const 
     return (const char *)init_tree_read_bytes(tree, directory, name).data;
 }
 
+const char *init_tree_path(struct init_tree *tree, const char *directory, const char *name)
+{
+    const char *path = path_of(tree, directory, name);
+    struct init_file *file = *link_to(tree, path);
+    if (file == NULL || file->text == NULL) {
+        return arena_printf(tree->arena, "%s/%s", tree->root, path);
+    }
+    if (file->memory_path == NULL) {
+        const int fd = memfd_create(name, MFD_CLOEXEC); /* it stays open until the process exits */
+        const int error = fd < 0 ? errno : write_all(fd, bytes_str(file->text));
+        if (error != 0) {
+            init_tree_fail(tree, arena_printf(tree->arena, "cannot keep %s in memory: %s", path, strerror(error)));
+        }
+        file->memory_path = arena_printf(tree->arena, "/proc/self/fd/%d", fd);
+    }
+    return file->memory_path;
+}
+
 const char **init_tree_list(struct init_tree *tree, const char *directory, const char *prefix)
 {
     struct dirent **entries = NULL;
@@ -79,6 +102,41 @@ const char **init_tree_list(struct init_tree *tree, const char *directory, const
     return names;
 }
 
+static void find_in(struct init_tree *tree, const char *directory, const char *pattern, struct buffer *paths)
+{
+    DIR *entries = opendir(arena_printf(tree->arena, "%s/%s", tree->root, directory));
+    if (entries == NULL) {
+        return;
+    }
+    for (const struct dirent *entry; (entry = readdir(entries)) != NULL;) {
+        const char *name = entry->d_name;
+        struct stat status;
+        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, ".git") == 0 ||
+            fstatat(dirfd(entries), name, &status, AT_SYMLINK_NOFOLLOW) != 0) {
+            continue;
+        }
+        const char *path = path_of(tree, directory, arena_printf(tree->arena, "%s", name));
+        if (S_ISDIR(status.st_mode)) {
+            find_in(tree, path, pattern, paths);
+        } else if (S_ISREG(status.st_mode) && fnmatch(pattern, name, 0) == 0) {
+            buffer_append(paths, &path, sizeof path);
+        }
+    }
+    closedir(entries);
+}
+
+const char **init_tree_find(struct init_tree *tree, const char *pattern)
+{
+    struct buffer found = {0};
+    find_in(tree, ".", pattern, &found);
+    const char **paths = arena_zalloc(tree->arena, found.len + sizeof *paths);
+    if (found.len > 0) {
+        memcpy(paths, found.data, found.len);
+    }
+    buffer_free(&found);
+    return paths;
+}
+
 unsigned long init_tree_highest_number(struct init_tree *tree, const char *directory, const char *prefix)
 {
     unsigned long highest = 0;
@@ -93,7 +151,8 @@ void init_tree_add(struct init_tree *tree, const char *directory, const char *na
 {
     const char *path = path_of(tree, directory, name);
     struct init_file **link = link_to(tree, path), *file = arena_alloc(tree->arena, sizeof *file);
-    *file = (struct init_file){*link == NULL ? NULL : (*link)->next, path, text, read_from_disk(tree, path), mode};
+    *file =
+        (struct init_file){*link == NULL ? NULL : (*link)->next, path, text, read_from_disk(tree, path), mode, NULL};
     *link = file->old.data != NULL && bytes_equal(file->old, bytes_str(text)) ? file->next : file;
 }
 
@@ -107,6 +166,12 @@ void init_tree_set_aside(struct init_tree *tree, const char *directory)
 bool init_tree_changes(struct init_tree *tree, const char *directory, const char *name)
 {
     return *link_to(tree, path_of(tree, directory, name)) != NULL;
+}
+
+bool init_tree_replaces(struct init_tree *tree, const char *directory, const char *name)
+{
+    return (init_tree_changes(tree, directory, name) || *link_to(tree, directory) != NULL) &&
+           read_from_disk(tree, path_of(tree, directory, name)).data != NULL;
 }
 
 const char *init_tree_original(struct init_tree *tree, const char *directory, const char *name)

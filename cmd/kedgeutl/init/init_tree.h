@@ -16,6 +16,7 @@ struct init_file {
     const char *text; /* NULL: a directory to set aside */
     struct bytes old; /* what the file has now; data is NULL if it does not exist */
     mode_t mode;
+    const char *memory_path; /* see init_tree_path */
 };
 
 struct init_tree {
@@ -31,14 +32,21 @@ void init_tree_fail(struct init_tree *tree, const char *error); /* NULL is no er
 /* The file as it will be, with a NUL after it; NULL if it is missing. Any other failure is the tree's error. */
 const char *init_tree_read(struct init_tree *tree, const char *directory, const char *name);
 struct bytes init_tree_read_bytes(struct init_tree *tree, const char *directory, const char *name);
+/* A path at which this process can open the file as it will be. A file that changes is kept in memory for that. */
+const char *init_tree_path(struct init_tree *tree, const char *directory, const char *name);
 /* The subdirectories on disk whose names start with `prefix`: sorted, and followed by NULL. */
 const char **init_tree_list(struct init_tree *tree, const char *directory, const char *prefix);
+/* The regular files on disk, at any depth, whose names match the shell pattern; followed by NULL. It follows no link,
+ * and skips .git and what it cannot read. */
+const char **init_tree_find(struct init_tree *tree, const char *pattern);
 /* The highest N among those that are named `prefix`N; 0 if there is none. */
 unsigned long init_tree_highest_number(struct init_tree *tree, const char *directory, const char *prefix);
 
 void init_tree_add(struct init_tree *tree, const char *directory, const char *name, mode_t mode, const char *text);
 void init_tree_set_aside(struct init_tree *tree, const char *directory);
 bool init_tree_changes(struct init_tree *tree, const char *directory, const char *name);
+/* Whether the file is on disk, and will be replaced or set aside with its directory. */
+bool init_tree_replaces(struct init_tree *tree, const char *directory, const char *name);
 /* The record of what init generated for a file that people may edit. */
 const char *init_tree_original(struct init_tree *tree, const char *directory, const char *name);
 void init_tree_add_original(struct init_tree *tree, const char *directory, const char *name, const char *text);

@@ -1,33 +1,15 @@
 #include "cmd/kedgeutl/plan/plan.h"
 
+#include "base/buffer_move.h"
 #include "base/embed.h"
-#include "base/os/atomic_file.h"
 #include "base/text/shell.h"
 #include "cmd/kedgeutl/init/init_config.h"
 #include "cmd/kedgeutl/plan/plan_impl.h"
-#include <errno.h>
-#include <stdio.h>
+#include "core/quorum.h"
 #include <unistd.h>
 
 EMBED(plan_steps_text, "cmd/kedgeutl/plan/steps.sh");
 extern const char plan_steps_text[];
-
-static const char *write_steps(const struct plan_survey *s)
-{
-    const char *path = arena_printf(s->arena, "%s/" PLAN_STEPS_FILE, s->root),
-               *temporary = arena_printf(s->arena, "%s.new", path);
-    if (strcmp(setup_files_beside(s->arena, path, PLAN_STEPS_FILE), plan_steps_text) == 0) {
-        return NULL;
-    }
-    FILE *file = fopen(temporary, "we");
-    const bool written = file != NULL && fputs(plan_steps_text, file) >= 0 && fflush(file) == 0 &&
-                         atomic_file_commit(fileno(file), temporary, path, ATOMIC_FILE_REPLACE) == 0;
-    const char *error = written ? NULL : arena_printf(s->arena, "cannot write %s: %s", path, strerror(errno));
-    if (file != NULL) {
-        fclose(file);
-    }
-    return error;
-}
 
 /* A cluster that has lost all its hosts looks the same as a new one, so these commands are never part of the script. */
 static void explain_first_start(struct plan_survey *s)
@@ -45,10 +27,11 @@ static void explain_first_start(struct plan_survey *s)
             return;
         }
         if (!s->cluster.members[i].up) {
-            commands = arena_printf(s->arena,
-                                    "%s  tar -cC %s --owner=kedge --group=kedge . | ssh root@%s 'mkdir %s && tar -xC "
-                                    "%s && systemctl enable --now --no-block kedge'\n",
-                                    commands, shell_quote(s->arena, directory), s->hosts[i].address, there, there);
+            commands = arena_printf(
+                s->arena,
+                "%s  tar -cC %s --owner=kedge --group=kedge --mode=go= . | ssh root@%s 'mkdir %s && tar -xC "
+                "%s && systemctl enable --now --no-block kedge'\n",
+                commands, shell_quote(s->arena, directory), s->hosts[i].address, there, there);
         }
     }
     buffer_printf(&s->notes,
@@ -92,20 +75,52 @@ static void explain(struct plan_survey *s, const struct plan *plan)
     }
 }
 
-static void put(FILE *stream, struct buffer *text)
+/* Returns a sentence if the cluster tolerates fewer failures with the new number of voters; otherwise "". */
+static const char *tolerance_warning(struct arena *arena, size_t voters_before, size_t voters_after)
 {
-    if (text->len > 0) {
-        fwrite(text->data, 1, text->len, stream);
+    const size_t before = quorum_tolerance(voters_before), after = quorum_tolerance(voters_after);
+    if (after >= before) {
+        return "";
     }
-    fflush(stream);
-    buffer_free(text);
+    return arena_printf(
+        arena,
+        "Warning: the cluster shrinks from %zu members to %zu. It then tolerates %zu failed member%s instead of %zu.",
+        voters_before, voters_after, after, after == 1 ? "" : "s", before);
 }
 
-static const char *print(struct plan_survey *s, const struct plan *plan)
+static void check_removals(struct plan_survey *s, const struct plan *plan)
 {
-    struct buffer script = {0};
+    const char *names = "";
+    size_t count = 0;
+    for (size_t i = 0; plan->quorum && i < s->cluster.count; i++) {
+        if (plan_removes_voter(&s->cluster, &s->cluster.members[i])) {
+            names = arena_printf(s->arena, "%s%s%s", names, count++ == 0 ? "" : ", ", s->cluster.members[i].name);
+        }
+    }
+    if (count > 1) {
+        buffer_printf(&s->refusals,
+                      "  cluster.yaml lacks %zu members: %s. Put them back, or pass --remove-members to remove them.\n",
+                      count, names);
+    }
+}
+
+/* A dry run that is piped to a shell must do nothing. */
+static const char *as_comments(struct arena *arena, const char *script)
+{
+    struct buffer out = {0};
+    while (*script != '\0') {
+        const int len = (int)strcspn(script, "\n");
+        buffer_printf(&out, "# %.*s\n", len, script);
+        script += len + (script[len] == '\n');
+    }
+    return buffer_move_text(&out, arena);
+}
+
+/* Adds the explanations to the notes, and returns the script. */
+static const char *describe(struct plan_survey *s, const struct plan *plan, bool dry_run)
+{
     explain(s, plan);
-    for (size_t i = 0; i < s->wanted->client_count; i++) {
+    for (size_t i = 0; i < s->wanted->client_count && !dry_run; i++) {
         const struct init_client *client = &s->wanted->clients[i];
         if (client->changed) {
             buffer_printf(&s->notes, "%s the new files in %s/%s to the clients that use them.\n",
@@ -114,37 +129,62 @@ static const char *print(struct plan_survey *s, const struct plan *plan)
     }
     if (plan->count == 0) {
         buffer_printf(&s->notes, "Nothing is left to do on the members: they agree with cluster.yaml.\n");
-    } else if (plan_is_scriptable(s)) {
-        const char *error = write_steps(s);
-        if (error != NULL) {
-            return error;
-        }
-        buffer_printf(&s->notes, "\nThese commands remain. If they stop, remove the cause and run --update again.\n\n");
-        plan_print_script(s, plan, &script);
-    } else {
-        plan_print_words(s, plan, &s->notes);
+        return "";
     }
-    put(stderr, &s->notes);
-    put(stdout, &script);
-    return NULL;
+    const char *warning = tolerance_warning(s->arena, plan->voters_before, plan->voters_after);
+    if (!plan_is_scriptable(s)) {
+        buffer_printf(&s->notes, "%s%s", warning, *warning == '\0' ? "" : "\n");
+        plan_print_words(s, plan, &s->notes);
+        return "";
+    }
+    struct buffer script = {0};
+    plan_print_script(s, plan, warning, &script);
+    if (dry_run) {
+        buffer_printf(&s->notes, "%s%s\nThis is a dry run. --update would print these commands.\n\n", warning,
+                      *warning == '\0' ? "" : "\n");
+        return as_comments(s->arena, buffer_move_text(&script, s->arena));
+    }
+    init_tree_add(s->tree, ".", INIT_STEPS_FILE, INIT_PUBLIC, plan_steps_text);
+    buffer_printf(&s->notes, "\nThese commands remain. If they stop, remove the cause and run --update again.\n\n");
+    return buffer_move_text(&script, s->arena);
 }
 
-const char *plan_run(struct arena *arena, const char *root, const struct init_cluster *cluster, bool force)
+struct plan_text plan_make(struct init_tree *tree, const struct init_cluster *cluster, struct plan_options options)
 {
-    struct plan_survey survey = {.arena = arena, .root = root, .wanted = cluster, .force = force};
-    const char *error;
+    struct arena *arena = tree->arena;
+    struct plan_survey survey = {
+        .arena = arena, .tree = tree, .root = tree->root, .wanted = cluster, .force = options.force};
+    struct plan plan = {0};
     plan_observe(&survey);
     if (survey.refusals.len == 0) {
         plan_compare(&survey);
+        plan = plan_decide(arena, &survey.cluster);
     }
+    if (!options.removes_several) {
+        check_removals(&survey, &plan);
+    }
+    struct plan_text text = {0};
     if (survey.refusals.len > 0) {
-        error = arena_printf(arena, "%s agrees with cluster.yaml, but do not copy it to the hosts yet:\n%.*s", root,
-                             (int)survey.refusals.len - 1, (const char *)survey.refusals.data);
+        survey.refusals.len--; /* the last newline */
+        text.refusals = buffer_move_text(&survey.refusals, arena);
     } else {
-        const struct plan plan = plan_decide(arena, &survey.cluster);
-        error = print(&survey, &plan);
+        text.script = describe(&survey, &plan, options.dry_run);
     }
-    buffer_free(&survey.notes);
-    buffer_free(&survey.refusals);
-    return error;
+    text.notes = buffer_move_text(&survey.notes, arena);
+    return text;
+}
+
+struct plan_text plan_without_secrets(struct init_tree *tree, const struct init_cluster *cluster)
+{
+    size_t before = 0;
+    for (const char **name = init_tree_list(tree, "members", ""); *name != NULL; name++) {
+        before += init_tree_read(tree, init_member_directory(tree->arena, *name), "kedge.yaml") != NULL;
+    }
+    const char *warning = tolerance_warning(tree->arena, before, cluster->members.count);
+    return (struct plan_text){
+        .notes = arena_printf(tree->arena,
+                              "%s%sThis is a dry run. Without the current secrets, it cannot show the commands for the "
+                              "members.\n",
+                              warning, *warning == '\0' ? "" : "\n"),
+        .script = ""};
 }

@@ -112,6 +112,23 @@ static void check_added_cas(const struct comparison *c)
     }
 }
 
+/* For a member that does not report its certificate, the script checks this. */
+static void check_certificate(const struct comparison *c)
+{
+    const char *checksum = c->stored->member_certificate;
+    bool known = strstr(c->survey->certificates, checksum) != NULL;
+    for (const Kedgepb__SetupFiles **version = c->host->versions; *version != NULL; version++) {
+        known |= strcmp((*version)->member_certificate, checksum) == 0;
+    }
+    if (!known) {
+        buffer_printf(&c->survey->refusals,
+                      "  %s: its member.crt did not come from this directory. If there is a newer copy of the "
+                      "directory, use that.\n    To keep the host's certificate and key, copy them to members/%s. "
+                      "--force replaces them.\n",
+                      c->name, c->name);
+    }
+}
+
 /* An operator may keep credentials only on the hosts, so kedge.env is copied only if it has something new. */
 static void compare_environment(const struct comparison *c)
 {
@@ -214,7 +231,11 @@ static void find_outdated(const struct comparison *c, struct plan_member *m)
     /* With an old stamp, an edit that cluster.yaml has adopted would look like a new one after the next change. */
     m->old_files = c->host->copies_environment || strcmp(c->stored->stamp, c->wanted->stamp) != 0 ||
                    next_difference(setup_settings(c->stored), wanted, &(size_t){0}) != NULL;
-    m->old_certificates = strcmp(c->stored->certificates, c->wanted->certificates) != 0;
+    m->old_certificates = c->stored->key_is_exposed || strcmp(c->stored->certificates, c->wanted->certificates) != 0;
+    if (c->stored->key_is_exposed) {
+        buffer_printf(&s->notes, "Warning: all users of %s can read its member.key. The commands make it private.\n",
+                      c->host->address);
+    }
 }
 
 static void compare_member(struct plan_survey *s, struct plan_member *m)
@@ -241,6 +262,7 @@ static void compare_member(struct plan_survey *s, struct plan_member *m)
     if (!s->force) {
         check_edited_settings(&c);
         check_added_cas(&c);
+        check_certificate(&c);
     }
     host->has_known_edits = !c.stored->unedited;
     compare_environment(&c);

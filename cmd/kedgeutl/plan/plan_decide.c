@@ -225,6 +225,11 @@ static bool moves_away(const struct plan_cluster *cluster, const struct plan_mem
     return false;
 }
 
+bool plan_removes_voter(const struct plan_cluster *cluster, const struct plan_member *member)
+{
+    return !member->wanted && is_voter(member) && !moves_away(cluster, member);
+}
+
 static bool is_due(const struct plan_cluster *cluster, const struct plan_member *m, enum phase phase)
 {
     if (!m->wanted) {
@@ -303,6 +308,7 @@ struct plan plan_decide(struct arena *arena, const struct plan_cluster *cluster)
         }
     }
     p.plan.quorum = has_leader && quorum_is_met(voters_up, p.voters);
+    p.plan.voters_before = p.voters;
     if (p.plan.quorum) {
         change_members(&p);
     } else {
@@ -311,5 +317,6 @@ struct plan plan_decide(struct arena *arena, const struct plan_cluster *cluster)
     if (p.plan.count > 0 || !p.plan.quorum) {
         step(&p, PLAN_WAIT, NULL);
     }
+    p.plan.voters_after = p.voters;
     return p.plan;
 }

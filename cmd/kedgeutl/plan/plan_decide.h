@@ -68,12 +68,15 @@ struct plan_step {
 struct plan {
     struct plan_step *steps;
     size_t count;
-    bool quorum;         /* without one, the steps change no membership */
+    bool quorum; /* without one, the steps change no membership */
+    size_t voters_before, voters_after;
     bool omits_restarts; /* the cluster has too few voters to serve during one */
 };
 
 /* The member of the cluster that moves to this one's address, or NULL. */
 const struct plan_member *plan_former(const struct plan_cluster *cluster, const struct plan_member *member);
+/* Whether the member is a voter that leaves the cluster, and does not just move. */
+bool plan_removes_voter(const struct plan_cluster *cluster, const struct plan_member *member);
 /* The steps are in the arena, and point into the cluster. */
 struct plan plan_decide(struct arena *arena, const struct plan_cluster *cluster);
 

@@ -2,11 +2,9 @@
 #ifndef CMD_KEDGEUTL_PLAN_PLAN_IMPL_H
 #define CMD_KEDGEUTL_PLAN_PLAN_IMPL_H
 
-#include "cmd/kedgeutl/init/init_cluster.h"
+#include "cmd/kedgeutl/plan/plan.h"
 #include "cmd/kedgeutl/plan/plan_decide.h"
 #include "server/settings/setup_files.h"
-
-#define PLAN_STEPS_FILE "steps.sh"
 
 /* The details of a plan_member. */
 struct plan_host {
@@ -28,11 +26,13 @@ struct plan_host {
 
 struct plan_survey {
     struct arena *arena;
+    struct init_tree *tree; /* the directory as it will be */
     const char *root;
     const struct init_cluster *wanted;
     bool force;
 
-    const char *checksum; /* of cluster.yaml and the members' files */
+    const char *checksum;     /* of cluster.yaml and the members' files */
+    const char *certificates; /* the checksums of all members' certificates that the directory has or had */
     struct plan_cluster cluster;
     struct plan_host *hosts; /* in the order of cluster.members, which starts with the wanted ones */
     struct buffer notes, refusals;
@@ -50,7 +50,9 @@ void plan_compare(struct plan_survey *survey);
 
 /* Whether steps.sh fits the hosts: each has one member, and all have the same configuration directory. */
 bool plan_is_scriptable(const struct plan_survey *survey);
-void plan_print_script(const struct plan_survey *survey, const struct plan *plan, struct buffer *out);
+/* The script prints `warning` before its first step, unless that is "". */
+void plan_print_script(const struct plan_survey *survey, const struct plan *plan, const char *warning,
+                       struct buffer *out);
 void plan_print_words(const struct plan_survey *survey, const struct plan *plan, struct buffer *out);
 
 #endif

@@ -1,4 +1,5 @@
 /* Collects what a plan needs: the member list, each member's report, and the files that it should have. */
+#include "base/buffer_move.h"
 #include "cmd/common/printable.h"
 #include "cmd/kedgeutl/init/init_ask.h"
 #include "cmd/kedgeutl/plan/plan_impl.h"
@@ -36,7 +37,7 @@ static const struct reply *ask(struct observer *o, const char *url)
     const Etcdserverpb__MemberListRequest list = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     const Kedgepb__SetupRequest setup = KEDGEPB__SETUP_REQUEST__INIT;
     struct client_status status;
-    struct client *client = init_ask_client(arena, o->survey->root, url);
+    struct client *client = init_ask_client(o->survey->tree, url);
     if (client_unary(client, "/kedgepb.Insight/Vitals", INIT_ASK_TIMEOUT_MS, &vitals.base, &kedgepb__vitals__descriptor,
                      arena, (ProtobufCMessage **)&r->vitals, &status) != GRPC_OK ||
         client_unary(client, "/etcdserverpb.Cluster/MemberList", INIT_ASK_TIMEOUT_MS, &list.base,
@@ -113,20 +114,38 @@ static const char *literal_pattern(struct arena *arena, const char *path)
     return pattern;
 }
 
+/* The file as it will be; "" if it is missing. */
+static const char *text_of(const struct plan_survey *s, const char *directory, const char *name)
+{
+    const char *text = init_tree_read(s->tree, directory, name);
+    return text == NULL ? "" : text;
+}
+
+static const Kedgepb__SetupFiles *files_of(const struct plan_survey *s, const struct init_member *member)
+{
+    const char *directory = init_member_directory(s->arena, member->name);
+    Kedgepb__SetupFiles *files =
+        setup_files_parse(s->arena, bytes_str(text_of(s, directory, "kedge.yaml")), text_of(s, directory, "kedge.env"));
+    setup_files_add_certificates(s->arena, files, text_of(s, directory, "member.crt"),
+                                 text_of(s, directory, "member.key"), text_of(s, directory, "ca.crt"));
+    return files;
+}
+
 static void add_wanted(struct plan_survey *s, const struct init_member *member)
 {
     struct arena *arena = s->arena;
     struct plan_host *host = &s->hosts[s->cluster.count];
     s->cluster.members[s->cluster.count++] = (struct plan_member){.name = member->name, .wanted = true};
-    *host = (struct plan_host){
-        .address = member->peer_urls.items[0].host,
-        .peer_urls = url_list_text(arena, &member->peer_urls),
-        .listed_client_url = "",
-        .wanted = member,
-        .files = setup_files_read(arena, arena_printf(arena, "%s/members/%s/kedge.yaml", s->root, member->name))};
+    *host = (struct plan_host){.address = member->peer_urls.items[0].host,
+                               .peer_urls = url_list_text(arena, &member->peer_urls),
+                               .listed_client_url = "",
+                               .wanted = member,
+                               .files = files_of(s, member)};
     glob_t found = {0};
     const char *root = literal_pattern(arena, s->root);
-    glob(arena_printf(arena, "%s/previous/*/members/%s", root, member->name), 0, NULL, &found);
+    glob(arena_printf(arena, "%s/members/%s", root, member->name), 0, NULL, &found);
+    glob(arena_printf(arena, "%s/previous/*/members/%s", root, member->name), GLOB_APPEND, NULL, &found);
+    glob(arena_printf(arena, "%s/ca", root), GLOB_APPEND, NULL, &found);
     glob(arena_printf(arena, "%s/retired-*/ca", root), GLOB_APPEND, NULL, &found);
     host->versions = arena_zalloc(arena, (found.gl_pathc + 2) * sizeof(void *));
     host->versions[0] = host->files;
@@ -141,28 +160,38 @@ static const char *directory_checksum(const struct plan_survey *s)
 {
     enum { SHOWN_BYTES = 8 };
     static const char *const files[] = {"ca.crt", "member.crt", "member.key", "kedge.yaml", "kedge.env"};
-    struct arena *arena = s->arena;
     struct buffer all = {0};
     for (size_t i = 0; i < s->wanted->members.count; i++) {
-        const char *directory = arena_printf(arena, "%s/members/%s/", s->root, s->wanted->members.items[i].name);
-        buffer_printf(&all, "%s", setup_files_beside(arena, arena_printf(arena, "%s/", s->root), INIT_CLUSTER_FILE));
+        const char *directory = init_member_directory(s->arena, s->wanted->members.items[i].name);
+        buffer_printf(&all, "%s", text_of(s, ".", INIT_CLUSTER_FILE));
         for (size_t k = 0; k < sizeof files / sizeof files[0]; k++) {
-            buffer_printf(&all, "%s", setup_files_beside(arena, directory, files[k]));
+            buffer_printf(&all, "%s", text_of(s, directory, files[k]));
         }
     }
-    const char *checksum = setup_files_checksum(arena, buffer_bytes(&all));
+    const char *checksum = setup_files_checksum(s->arena, buffer_bytes(&all));
     buffer_free(&all);
-    return arena_printf(arena, "%.*s", 2 * SHOWN_BYTES, checksum);
+    return arena_printf(s->arena, "%.*s", 2 * SHOWN_BYTES, checksum);
+}
+
+static const char *known_certificates(const struct plan_survey *s)
+{
+    struct buffer all = {0};
+    for (const char **path = init_tree_find(s->tree, "member.crt"); *path != NULL; path++) {
+        const char *text = setup_files_beside(s->arena, arena_printf(s->arena, "%s/%s", s->root, *path), "member.crt");
+        buffer_printf(&all, "%s ", setup_files_checksum(s->arena, bytes_str(text)));
+    }
+    return buffer_move_text(&all, s->arena);
 }
 
 /* Nobody has asked to remove a member that the directory never had. */
 static void check_was_wanted(struct plan_survey *s, const char *name)
 {
     glob_t found = {0};
-    glob(arena_printf(s->arena, "%s/previous/*/members/%s", literal_pattern(s->arena, s->root),
+    glob(arena_printf(s->arena, "%s/previous/*/members/%s/kedge.yaml", literal_pattern(s->arena, s->root),
                       literal_pattern(s->arena, name)),
          0, NULL, &found);
-    if (found.gl_pathc == 0 && !s->force) {
+    if (found.gl_pathc == 0 && !init_tree_replaces(s->tree, init_member_directory(s->arena, name), "kedge.yaml") &&
+        !s->force) {
         buffer_printf(&s->refusals,
                       "  %s is a member, but this directory has no record of it at its address.\n    Use the newest "
                       "copy of the directory, or put it into cluster.yaml. --force moves or removes it.\n",
@@ -249,6 +278,7 @@ void plan_observe(struct plan_survey *survey)
 {
     struct observer o = {.survey = survey};
     survey->checksum = directory_checksum(survey);
+    survey->certificates = known_certificates(survey);
     const struct init_members *wanted = &survey->wanted->members;
     for (size_t i = 0; i < wanted->count; i++) {
         ask(&o, wanted->items[i].client_urls.items[0].text);

@@ -152,12 +152,17 @@ static void print_premises(const struct plan_survey *survey, const struct plan *
 }
 
 /* A shell of its own stops at the first failure, and does not close the terminal that the block was pasted into. */
-void plan_print_script(const struct plan_survey *survey, const struct plan *plan, struct buffer *out)
+void plan_print_script(const struct plan_survey *survey, const struct plan *plan, const char *warning,
+                       struct buffer *out)
 {
     struct arena *arena = survey->arena;
     const char *root = survey->root;
     root = shell_quote(arena, *root == '/' || *root == '.' ? root : arena_printf(arena, "./%s", root));
-    buffer_printf(out, "sh -e <<'END'\ncd %s\n. ./" PLAN_STEPS_FILE "\n", root);
+    buffer_printf(out, "sh -e <<'END'\n");
+    if (*warning != '\0') {
+        buffer_printf(out, "echo %s\n", shell_quote(arena, warning));
+    }
+    buffer_printf(out, "cd %s\n. ./" INIT_STEPS_FILE "\n", root);
     if (strcmp(survey->hosts[0].wanted->config_dir, UNIT_CONFIG_DIR) != 0) {
         buffer_printf(out, "config_dir=%s\n", survey->hosts[0].wanted->config_dir);
     }

@@ -36,6 +36,12 @@ on() {
     connect -n "root@$1" "$(shift && printf %s "$*")"
 }
 
+# output_of HOST COMMAND: leaves out what root's shell prints when it starts.
+output_of() {
+    all=$(on "$1" "echo; echo kedge-output; $2") || return
+    printf '%s\n' "$all" | sed '1,/^kedge-output$/d'
+}
+
 # holds HOST CONDITION: ends the run if the host is unreachable, because silence is not a no.
 holds() {
     answer=$(on "$1" "if $2; then echo yes; else echo no; fi") || fail "Cannot reach $1."
@@ -111,7 +117,7 @@ settings() {
 
 # read_host HOST: sets $theirs to the host's kedge.yaml, if it has one.
 read_host() {
-    theirs=$(on "$1" "[ ! -e $config_dir/kedge.yaml ] || cat $config_dir/kedge.yaml")
+    theirs=$(output_of "$1" "[ ! -e $config_dir/kedge.yaml ] || cat $config_dir/kedge.yaml")
 }
 
 # their KEY
@@ -126,7 +132,7 @@ agrees() {
 
 # came_from_here HOST FILE [NAME]: this directory has the host's file, or once had it.
 came_from_here() {
-    sum=$(on "$1" "cat $config_dir/$2 2>/dev/null | sha256sum") || fail "Cannot reach $1."
+    sum=$(output_of "$1" "cat $config_dir/$2 2>/dev/null | sha256sum") || fail "Cannot reach $1."
     find . -path "*/${3-*}/$2" -exec sha256sum {} + | grep "^${sum%% *} " >/dev/null
 }
 
@@ -152,7 +158,7 @@ check_files() {
     shift 3
     read_host "$host" || fail "Cannot reach $host."
     if [ -z "$theirs" ]; then
-        came_from_here "$host" member.key "$name" || check_idle "$host"
+        came_from_here "$host" member.crt "$name" || check_idle "$host"
     else
         for key in initial-cluster-token "$@"; do
             agrees "$name" "$key" ||
@@ -163,15 +169,16 @@ check_files() {
     "$overwrite_edits" || [ -z "$theirs" ] || [ -n "$edited" ] || check_edits "$name" "$host" "$theirs"
 }
 
-# check_certificates NAME HOST
+# check_certificates NAME HOST: the certificate vouches for its key, which a clone of this directory may never have had.
 check_certificates() {
     for file in member.crt member.key; do
-        came_from_here "$2" $file || ! holds "$2" "test -s $config_dir/$file" ||
+        ! came_from_here "$2" $file || break
+        ! holds "$2" "test -s $config_dir/$file" ||
             fail "$file on $2 did not come from $PWD. If there is a newer copy of this directory, use that." \
                 "To keep the host's certificate and key, copy them to members/$1. --update --force replaces them."
     done
     known=$(find . -name ca.crt -exec cat {} + | sort -u)
-    cas=$(on "$2" "[ ! -e $config_dir/ca.crt ] || sed -n /^-----BEGIN/,/^-----END/p $config_dir/ca.crt")
+    cas=$(output_of "$2" "[ ! -e $config_dir/ca.crt ] || sed -n /^-----BEGIN/,/^-----END/p $config_dir/ca.crt")
     ! printf %s "$cas" | grep -qvxF -e "$known" ||
         fail "A CA was added to ca.crt on $2. Name its file as extra-cas in cluster.yaml, or drop it with --update --force."
 }
@@ -181,7 +188,7 @@ check_edits() {
     stamp=$(printf '%s\n' "$3" | head -n 1)
     [ "$stamp" = "${stamp#\# sha256 }" ] || find . -name kedge.yaml -exec cat {} + | grep -xF "$stamp" >/dev/null ||
         fail "kedge.yaml on $2 did not come from $PWD. Use the newest copy of this directory, or --update --force."
-    [ "$stamp  -" != "# sha256 $(on "$2" "tail -n +2 $config_dir/kedge.yaml | sha256sum")" ] || return 0
+    [ "$stamp  -" != "# sha256 $(output_of "$2" "tail -n +2 $config_dir/kedge.yaml | sha256sum")" ] || return 0
     known=$(
         settings <"members/$1/kedge.yaml"
         sed -n '/^settings:/,/^[a-z]/p' cluster.yaml | settings # for spellings such as 8GiB
@@ -201,18 +208,24 @@ send() {
         [ -d $config_dir ] || install -d -o kedge -g kedge -m 700 $config_dir
         new=\$(mktemp -d $config_dir/.new.XXXXXX)
         trap 'rm -r \$new' EXIT
-        chmod 755 \$new
         cd \$new
         tar -x
+        chmod 600 member.key kedge.yaml kedge.env
+        chmod 644 ca.crt member.crt
+        chmod 755 .
         sync ca.crt member.crt member.key kedge.yaml kedge.env
         $3"
 }
 
-# replace NAME HOST FILES: also adds a kedge.env if the host has none.
+# replace NAME HOST FILES: also adds a kedge.env if the host has none. The secrets that stay become private, unless that
+# could keep the member from reading them.
 replace() {
     send "$1" "$2" "[ -e ../kedge.env ] || cp -p kedge.env ..
         for file in $3; do
             [ ! -e ../\$file ] || cmp -s \$file ../\$file || cp -p ../\$file ../\$file.previous
+        done
+        for file in ../member.key.previous ../kedge.env.previous ../kedge.env; do
+            [ ! -e \$file ] || [ \$file = ../kedge.env -a \$(stat -c %u \$file) != \$(stat -c %u member.key) ] || chmod o= \$file
         done
         mv $3 .."
 }
@@ -229,18 +242,45 @@ copy_files() {
     echo "Copied the files of $1 to $2."
 }
 
+# Prints the host's command for check_config. Up to 0.3.0, kedge has no --env-file, and gets only the variables whose
+# values have no backslash and no quotes inside.
+check_command() {
+    cat <<'END'
+if kedge --help 2>&1 | grep -q -e --env-file; then exec kedge --check-config --env-file check.env; fi
+tr -d '\r' <check.env | sed -nE "s/^ *([A-Za-z_][A-Za-z0-9_]*)=[\"']?([^\"'\\]*)[\"']? *$/\1=\2/p" | {
+    while IFS= read -r variable; do export "$variable"; done
+    kedge --check-config
+}
+END
+}
+
 # check_config NAME HOST [kedge.env]: sets $report to what kedge --check-config says of the new files, in the unit's environment.
 check_config() {
     report=$(send "$1" "$2" "[ -n '${3-}' ] || [ ! -e ../kedge.env ] || cp -p ../kedge.env .
         install -o kedge -m 600 /dev/null check.yaml
         install -o kedge -m 600 kedge.env check.env
         sed -E 's#$config_dir/(ca.crt|member.crt|member.key)#./\\1#' kedge.yaml >check.yaml
-        [ ! -e /etc/default/kedge ] || { echo; cat /etc/default/kedge; } >>check.env
+        [ ! -e /etc/default/kedge ] || { printf '\\n\\n'; cat /etc/default/kedge; } >>check.env
+        printf '\\n\\nETCD_CONFIG_FILE=check.yaml\\n' >>check.env
         [ -d /var/lib/kedge ] || install -d -o kedge -g kedge -m 700 /var/lib/kedge
-        runuser -u kedge -- sh -ac '. ./check.env; ETCD_CONFIG_FILE=check.yaml kedge --check-config' 2>&1") ||
-        fail "$report" "The files on $2 were not replaced."
+        runuser -u kedge -- sh -c $(quote "$(check_command)") 2>&1") || accept_backup_errors "$@"
     echo "Checked the new files of $1 on $2."
     printf '%s\n' "$report" | sed -n '/^[^ ]/h; G; s/\nwarning:.*//p' >&2 # with their indented lines
+}
+
+# accept_backup_errors NAME HOST [kedge.env]: a member works without its backups, so their errors stop only a change that may
+# have caused them, on a member that runs.
+accept_backup_errors() {
+    [ "$(printf '%s\n' "$report" | grep '^error: ' | cut -d : -f 2 | sort -u)" = " backups" ] ||
+        fail "$report" "The files on $2 were not replaced."
+    if ! "$overwrite_edits" && holds "$2" "systemctl is-active --quiet kedge"; then
+        read_host "$2"
+        { [ -z "${3-}" ] && agrees "$1" backup-dir && agrees "$1" backup-credentials; } ||
+            fail "$report" "The files on $2 were not replaced, because they change the backup destination or kedge.env." \
+                "Correct or undo that change, or run --update --force."
+    fi
+    printf '%s\n' "$report" | sed -n '/^[^ ]/h; G; s/\nerror:.*//p' | sed 's/^error:/warning:/' >&2
+    remind "$1 cannot take backups. Repair the backup destination on $2."
 }
 
 # revive NAME HOST ID CLIENT_URL, for a member that has data and did not respond. It may still run, and vote.

@@ -56,11 +56,11 @@ def test_the_files_are_valid_and_secrets_stay_private():
     os.mkdir("prod")
     result = init("prod/", *MEMBERS, "--backup-dir=/mnt/back ups")
     check_equal("warnings", result.errors, "")
-    check("tar -cC prod/members/b --owner=kedge --group=kedge . | ssh root@db.example.org " in result.out, result.out)
+    check("tar -cC prod/members/b --owner=kedge --group=kedge --mode=go= . | ssh root@db.example.org " in result.out, result.out)
     check_equal("a member's files", sorted(os.listdir("prod/members/a")), ["bootstrap", "ca.crt", "kedge.env", "kedge.yaml", "member.crt", "member.key"])
     check_equal("bootstrap files", bootstrap_files(), [f"prod/members/{name}/bootstrap/pending" for name in "abc"])
     for path in Path("prod").rglob("*"):
-        check(path.suffix in (".crt", ".yml") or path.name == "env" or path.stat().st_mode & 0o77 == 0, f"others can read {path}")
+        check(path.suffix in (".crt", ".yml") or path.name in ("env", ".gitignore") or path.stat().st_mode & 0o77 == 0, f"others can read {path}")
     ca = "prod/ca/ca.crt"
     check(verifies(ca, "prod/members/a/member.crt", "-purpose", "sslclient", "-verify_ip", "10.0.0.1"), "a as a peer")
     check(verifies(ca, "prod/members/b/member.crt", "-purpose", "sslserver", "-verify_hostname", "db.example.org"), "b as a server")

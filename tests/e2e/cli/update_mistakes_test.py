@@ -41,7 +41,7 @@ def test_another_cluster_at_a_members_address_is_left_alone(site):
 def test_a_stale_copy_of_the_directory_is_refused(site):
     site.sh("cp -a prod old")
     site.update("--renew")
-    stops(site, "kedgeutl init old --update | sh", "member.crt on 10.0.0.1 did not come from")
+    site.refused("m1: its member.crt did not come from", "old --update --renew")
     site.edit("  m3:", "  m4: 10.0.0.4\n  m3:")
     site.update()
     stops(site, "kedgeutl init old --update | sh", "m4 is a member, but")
@@ -60,8 +60,11 @@ def test_a_late_script_stops_at_any_change(site):
 
 
 def test_a_key_from_elsewhere_needs_force_and_is_kept(site):
-    site.sh("cp -a prod copy; kedgeutl init copy --update --renew | sh")
-    stops(site, site.script(), "--force replaces them")
+    site.sh("cp -a prod copy")
+    script = site.script("--renew")
+    site.sh("kedgeutl init copy --update --renew | sh")
+    stops(site, script, "--force replaces them")
+    site.refused("--force replaces them")
     site.update("--force")
     site.sh("ssh -n root@10.0.0.1 cat /etc/kedge/member.key.previous | cmp - copy/members/m1/member.key")
 

@@ -225,3 +225,14 @@ def test_no_system_call_writes_or_listens(directory):
                "readlinkat", "getcwd"}
     check_equal("calls that do not only read", calls - reading, set())
     check_equal("files opened for writing", re.findall(r".*O_(?:WRONLY|RDWR|CREAT|TRUNC).*", traced.errors), [])
+
+
+def test_an_environment_file_is_read_as_systemd_reads_it(directory):
+    flags = [expandvars(flag) for flag in BASE]
+    write(directory, "env", "; a comment\nKEDGE_BACKUP_DIR='no such;>ran'\nexport ETCD_NAME=hunter2\n")
+    result = run(KEDGE, "--check-config", "--env-file=env", *flags, cwd=directory)
+    check(result.status == 1 and "no such;>ran" in result.out and "without `export`" in result.out and "hunter2" not in result.out, result)
+    check("cannot read the environment file" in run(KEDGE, "--check-config", "--env-file=none", *flags, cwd=directory).out, "a missing file")
+    start = run(KEDGE, "--env-file=env", *flags, cwd=directory)
+    check(start.status == 1 and "only with --check-config" in start.errors, start)
+    check_equal("the files", os.listdir(directory), ["env"])

@@ -58,9 +58,14 @@ class Site:
         check_equal("what is left", self.script(), "")
         return script
 
-    def refused(self, cause):
-        printed = self.sh("kedgeutl init prod --update | sh", fails=True)
+    def files(self, directory="prod"):
+        return {path: (path.stat().st_mode, path.is_file() and path.read_bytes()) for path in (self.top / directory).rglob("*")}
+
+    def refused(self, cause, arguments="prod --update"):
+        before = self.files(arguments.split()[0])
+        printed = self.sh(f"kedgeutl init {arguments} | sh", fails=True)
         check(cause in printed and "commands remain" not in printed, printed)
+        check(self.files(arguments.split()[0]) == before, f"a refused run changed files: {printed}")
         return printed
 
     def ids(self):
