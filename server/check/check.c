@@ -86,6 +86,10 @@ static bool take_env_file(struct arena *arena, const char *path)
                   log_str("advice", "correct --env-file, or let this user read the file"));
         return false;
     }
+    const char *ambiguity = env_file_check(arena, path, text);
+    if (ambiguity != NULL) {
+        report_defect(ambiguity, NULL, NULL);
+    }
     for (struct env_assignment each; env_file_next(arena, &text, &each);) {
         if (is_variable_name(each.name)) {
             CHECK(setenv(each.name, each.value, 1) == 0);

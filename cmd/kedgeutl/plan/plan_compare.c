@@ -196,7 +196,7 @@ static bool check_report(const struct comparison *c)
                       c->name);
     } else if (*c->stored->error != '\0' && !s->force) {
         buffer_printf(&s->refusals,
-                      "  %s cannot read its kedge.yaml (%s). Repair it on the host. --force overwrites it.\n", c->name,
+                      "  %s cannot read its files (%s). Repair them on the host. --force overwrites them.\n", c->name,
                       printable(s->arena, c->stored->error));
     } else if (!came_from_directory(c) && !s->force) {
         buffer_printf(&s->refusals,

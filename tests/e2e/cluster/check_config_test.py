@@ -233,6 +233,8 @@ def test_an_environment_file_is_read_as_systemd_reads_it(directory):
     result = run(KEDGE, "--check-config", "--env-file=env", *flags, cwd=directory)
     check(result.status == 1 and "no such;>ran" in result.out and "without `export`" in result.out and "hunter2" not in result.out, result)
     check("cannot read the environment file" in run(KEDGE, "--check-config", "--env-file=none", *flags, cwd=directory).out, "a missing file")
+    write(directory, "env", "# a comment \\\nKEDGE_BACKUP_DIR=.\n")
+    check("env: line 2" in run(KEDGE, "--check-config", "--env-file=env", *flags, cwd=directory).out, "an ambiguous file")
     start = run(KEDGE, "--env-file=env", *flags, cwd=directory)
     check(start.status == 1 and "only with --check-config" in start.errors, start)
     check_equal("the files", os.listdir(directory), ["env"])
