@@ -249,6 +249,11 @@ static bool update(struct world *w, bool unlucky)
     int places[ADDRESSES];
     observe(w, &cluster, places);
     const struct plan plan = plan_decide(&arena, &cluster);
+    size_t wanted = 0;
+    for (size_t i = 0; i < cluster.count; i++) {
+        wanted += members[i].wanted;
+    }
+    require(w, plan.voters_after == (plan.quorum ? wanted : plan.voters_before), "the plan miscounts its voters");
     bool skips = false, goes_on = true, leader_restarted = false;
     for (const struct plan_step *s = plan.steps; goes_on && s < plan.steps + plan.count; s++) {
         const int at = s->member == NULL ? 0 : places[s->member - members],
