@@ -65,7 +65,7 @@ static void generate(struct init *init)
 static const char *refuse_without_secrets(struct init *init)
 {
     return arena_printf(init->arena,
-                        "these secrets are missing, or older than the files in git, so nothing was written:\n%s"
+                        "these secrets are missing, or do not match the files in git, so nothing was written:\n%s"
                         "Get them from whoever changed the directory last. --update --dry-run works without them.\n"
                         "If they are lost, --update --renew replaces them, with only the CA's key.",
                         init->missing_secrets);

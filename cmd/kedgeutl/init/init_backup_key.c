@@ -1,4 +1,5 @@
 /* backup-key.txt, and whether it fits the members' backup-encrypt. */
+#include "base/text/env_file.h"
 #include "cmd/kedgeutl/init/init.h"
 #include "snapshot/stream/age.h"
 
@@ -49,7 +50,8 @@ static void check_key_file(struct init *init, const char *identities, const char
             return;
         }
     }
-    warn(init, arena_printf(init->arena, "%s cannot decrypt backups with this backup-encrypt", path),
+    warn(init,
+         arena_printf(init->arena, "%s cannot decrypt backups with this backup-encrypt or KEDGE_BACKUP_ENCRYPT", path),
          arena_printf(init->arena, "Add %s to that setting, or append the other private key to the file.",
                       age_recipient_of(init->arena, keys.secrets[0])));
 }
@@ -69,9 +71,22 @@ static void check_dropped(struct init *init, const char *before, const char *rec
     }
 }
 
-void init_backup_key_check(struct init *init, const struct init_member *found, const struct init_member *member)
+/* KEDGE_BACKUP_ENCRYPT in kedge.env overrides the setting. */
+static const char *recipients_of(struct init *init, const struct init_member *member)
 {
     const char *recipients = init_settings_text(&member->settings, "backup-encrypt");
+    const char *text = init_tree_read(&init->tree, init_member_directory(init->arena, member->name), "kedge.env");
+    for (struct env_assignment each; text != NULL && env_file_next(init->arena, &text, &each);) {
+        if (strcmp(each.name, "KEDGE_BACKUP_ENCRYPT") == 0 && *each.value != '\0') {
+            recipients = each.value;
+        }
+    }
+    return recipients;
+}
+
+void init_backup_key_check(struct init *init, const struct init_member *found, const struct init_member *member)
+{
+    const char *recipients = recipients_of(init, member);
     if (*recipients == '\0') {
         return;
     }

@@ -181,11 +181,11 @@ static void generate(struct init *init, const struct holder *holder, enum init_i
     }
 }
 
-/* If the old CA's key is lost, a client without a certificate from it gets one from the new CA a stage early. */
-static const struct init_ca *client_ca(struct init *init, const struct holder *holder)
+/* If the old CA's key is lost, a holder without a certificate gets one from the new CA, ahead of its stage. */
+static const struct init_ca *ca_of(struct init *init, const struct holder *holder)
 {
     const struct init_rotation *rotation = &init->rotation;
-    if (rotation->stage != INIT_STAGE_TRUST) {
+    if (rotation->stage == INIT_STAGE_NONE || holder->ca == &rotation->next) {
         return holder->ca;
     }
     X509 *certificate = read_certificate(init, holder->directory, holder->certificate);
@@ -196,7 +196,8 @@ static const struct init_ca *client_ca(struct init *init, const struct holder *h
 
 void init_certificates_member(struct init *init, const struct init_member *member, enum init_issue issue)
 {
-    const struct holder holder = of_member(init, member);
+    struct holder holder = of_member(init, member);
+    holder.ca = ca_of(init, &holder);
     generate(init, &holder, issue);
 }
 
@@ -208,7 +209,7 @@ void init_certificates_all(struct init *init, enum init_issue members, enum init
     for (size_t i = 0; i < init->cluster.client_count; i++) {
         struct init_client *client = &init->cluster.clients[i];
         struct holder holder = of_client(init, client);
-        holder.ca = client_ca(init, &holder);
+        holder.ca = ca_of(init, &holder);
         if (strcmp(client->user, "root") != 0 &&
             init_tree_read(&init->tree, holder.directory, holder.certificate) == NULL &&
             strcmp(client->name, INIT_PROMETHEUS) != 0) {

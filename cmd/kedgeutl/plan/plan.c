@@ -49,8 +49,8 @@ static void explain(struct plan_survey *s, const struct plan *plan)
         if (plan->quorum && m->wanted && m->started && !m->up) {
             buffer_printf(
                 &s->notes,
-                "The commands (re)start %s if its host has data, and replace it if not. They stop if the host "
-                "is\nunreachable. If it is gone for good, remove or move %s in cluster.yaml.\n",
+                "The commands (re)start %s if its host has data, and replace it if not. They need its host to "
+                "be\nreachable. If it is gone for good, remove or move %s in cluster.yaml.\n",
                 m->name, m->name);
         } else if (plan->quorum && !m->wanted) {
             buffer_printf(&s->notes,

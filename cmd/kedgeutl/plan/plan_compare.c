@@ -142,7 +142,9 @@ static void compare_environment(const struct comparison *c)
         }
     }
     if (*lost != '\0' && !c->host->copies_environment) {
-        buffer_printf(&s->notes, "%s: only the host's kedge.env sets %s. A new host gets %s/members/%s/kedge.env.\n",
+        buffer_printf(&s->notes,
+                      "%s: only the host's kedge.env sets %s, and it stays until you edit that file.\n  A new host "
+                      "gets %s/members/%s/kedge.env.\n",
                       c->name, lost, s->root, c->name);
     } else if (*lost != '\0' && !s->force) {
         buffer_printf(&s->refusals,
@@ -222,6 +224,11 @@ static void find_outdated(const struct comparison *c, struct plan_member *m)
             buffer_printf(&s->notes, "%s needs a restart for %s: %s -> %s\n", m->name, printable(s->arena, name),
                           shown(s->arena, c->running, name), shown(s->arena, c->wanted, name));
         }
+    }
+    const char *recipients = setup_value(setup_settings(c->running), "backup-encrypt");
+    if (strstr(setup_value(wanted, "backup-encrypt"), recipients) == NULL) {
+        buffer_printf(&s->notes, "Warning: the backups that %s has taken need a key for %s. Keep that key.\n", m->name,
+                      printable(s->arena, recipients));
     }
     const struct setup_items variables = setup_variables(c->host->copies_environment ? c->wanted : c->stored);
     for (size_t at = 0; (name = next_difference(setup_variables(c->running), variables, &at)) != NULL;) {

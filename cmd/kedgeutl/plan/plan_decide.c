@@ -111,6 +111,14 @@ static void revive(struct planner *p, const struct plan_member *m)
     step(p, PLAN_END, m);
 }
 
+/* A host that is unreachable must not keep the other members from being repaired. */
+static void revive_if_reachable(struct planner *p, const struct plan_member *m)
+{
+    step(p, PLAN_IF_REACHABLE, m);
+    revive(p, m);
+    step(p, PLAN_END_REACHABLE, m);
+}
+
 static void finish_joining(struct planner *p, const struct plan_member *m)
 {
     if (!m->up && m->started) {
@@ -248,6 +256,33 @@ static bool is_due(const struct plan_cluster *cluster, const struct plan_member 
     return m->learner ? phase == FINISH_LEARNER : !m->up && phase == REVIVE;
 }
 
+static size_t count_due(const struct plan_cluster *cluster, enum phase phase)
+{
+    size_t count = 0;
+    each_member(m, cluster)
+    {
+        count += is_due(cluster, m, phase);
+    }
+    return count;
+}
+
+/* The later phases count on these members, so the run still ends at an unreachable host, but only after the repairs. */
+static void revive_several(struct planner *p)
+{
+    each_member(m, p->cluster)
+    {
+        if (is_due(p->cluster, m, REVIVE)) {
+            revive_if_reachable(p, m);
+        }
+    }
+    each_member(m, p->cluster)
+    {
+        if (is_due(p->cluster, m, REVIVE)) {
+            step(p, PLAN_CHECK_HOST, m);
+        }
+    }
+}
+
 static void change_members(struct planner *p)
 {
     static void (*const changes[PHASES])(struct planner *, const struct plan_member *) = {
@@ -259,6 +294,10 @@ static void change_members(struct planner *p)
         [DROP_LEADER] = leave,      [RESTART_CUT_OFF] = restart,
     };
     for (enum phase phase = 0; phase < PHASES; phase++) {
+        if (phase == REVIVE && count_due(p->cluster, phase) > 1) {
+            revive_several(p);
+            continue;
+        }
         each_member(m, p->cluster)
         {
             if (is_due(p->cluster, m, phase)) {
@@ -268,7 +307,6 @@ static void change_members(struct planner *p)
     }
 }
 
-/* The members that respond come first, because the run ends at a host that is unreachable. */
 static void regain_quorum(struct planner *p)
 {
     each_member(m, p->cluster)
@@ -281,7 +319,7 @@ static void regain_quorum(struct planner *p)
     {
         const bool may_be_member = m->id != 0 || p->voters == 0;
         if (m->wanted && !m->up && may_be_member) {
-            revive(p, m);
+            revive_if_reachable(p, m);
         }
     }
 }

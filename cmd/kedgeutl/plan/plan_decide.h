@@ -57,6 +57,8 @@ enum plan_action {
     PLAN_IF_CUT_OFF, /* the member still says that it has no leader */
     PLAN_ELSE,
     PLAN_END,
+    PLAN_IF_REACHABLE, /* the host responds; it can enclose one of the other conditions */
+    PLAN_END_REACHABLE,
 };
 
 struct plan_step {

@@ -39,6 +39,8 @@ static const struct wording {
     [PLAN_IF_CUT_OFF] = {"if has_no_leader %i; then", "If %n still has no leader:"},
     [PLAN_ELSE] = {"else", "Otherwise:"},
     [PLAN_END] = {"fi", ""},
+    [PLAN_IF_REACHABLE] = {"if is_reachable %n %h; then", "If you can reach %h:"},
+    [PLAN_END_REACHABLE] = {"fi", ""},
 };
 /* clang-format on */
 
@@ -90,20 +92,31 @@ static const char *field(const struct plan_survey *s, const struct plan_step *st
     }
 }
 
+static bool opens_branch(enum plan_action action)
+{
+    return action == PLAN_IF_DATA || action == PLAN_IF_MOVED || action == PLAN_IF_CUT_OFF || action == PLAN_ELSE ||
+           action == PLAN_IF_REACHABLE;
+}
+
+static bool closes_branch(enum plan_action action)
+{
+    return action == PLAN_ELSE || action == PLAN_END || action == PLAN_END_REACHABLE;
+}
+
 static void print_steps(const struct plan_survey *s, const struct plan *plan, bool in_words, struct buffer *out)
 {
-    bool in_branch = false;
+    int depth = 0;
     for (const struct plan_step *step = plan->steps; step < plan->steps + plan->count; step++) {
         const struct wording *wording = &wordings[step->action];
         const char *text = in_words && wording->words != NULL ? wording->words : wording->command;
-        const bool opens = step->action == PLAN_IF_DATA || step->action == PLAN_IF_MOVED ||
-                           step->action == PLAN_IF_CUT_OFF || step->action == PLAN_ELSE;
-        in_branch = opens || (in_branch && step->action != PLAN_END);
+        depth -= closes_branch(step->action);
+        const int indent = 4 * depth + (in_words ? 2 : 0);
+        depth += opens_branch(step->action);
         const bool is_for_clients = step->action == PLAN_WITHDRAW || step->action == PLAN_CHECK_GONE;
         if (*text == '\0' || (is_for_clients && !step->member->started)) {
             continue;
         }
-        buffer_printf(out, "%s%s", in_words ? "  " : "", in_branch && !opens ? "    " : "");
+        buffer_printf(out, "%*s", indent, "");
         for (; *text != '\0'; text++) {
             if (*text == '%') {
                 buffer_printf(out, "%s", field(s, step, *++text));

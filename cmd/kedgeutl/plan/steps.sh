@@ -52,6 +52,11 @@ holds() {
     esac
 }
 
+# is_reachable NAME HOST
+is_reachable() {
+    on "$2" true || { remind "Cannot reach $2, so $1 stays down. Run --update again when that host is back." && false; }
+}
+
 # check_directory CHECKSUM NAME...
 check_directory() {
     checksum=$1

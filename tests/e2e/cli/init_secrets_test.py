@@ -99,7 +99,7 @@ def test_outdated_keys_are_refused_until_a_renewal_replaces_them():
     commit()
     os.chdir("../second")
     git("pull", "-q")
-    refused("older than the files in git", "prod/members/m1/member.key")
+    refused("do not match the files in git", "prod/members/m1/member.key")
     init("--update", "--renew")
     handshake("prod/admin", "prod/members/m1", "127.0.0.2")
 
@@ -150,6 +150,11 @@ def test_a_recipient_that_the_key_cannot_decrypt_gets_a_warning():
     check(f"drops {own}" in init("--update"), "no warning without the file")
     Path("prod/backup-key.txt").write_text(Path("safe").read_text() + other)
     check("Warning" not in init("--update"), "the file has the new key")
+    os.replace("safe", "prod/backup-key.txt")
+    with editing() as cluster:
+        cluster["settings"]["backup-encrypt"] = own
+    append("prod/members/m2/kedge.env", f"KEDGE_BACKUP_ENCRYPT={recipient}\n")
+    check("cannot decrypt" in init("--update"), "no warning for a variable")
 
 
 def test_a_renewal_that_is_due_does_not_need_the_ca_key():

@@ -28,6 +28,7 @@ def test_two_clones_make_changes_in_turn(stack):
             kedgeutl init prod --update {flags} | sh
             test -z "$(kedgeutl init prod --update)"
             {guide("git-share")}""")
+        check_equal("changes that were not shared", as_admin(name, "git status --porcelain; git log @{upstream}.."), "")
 
     site.sh("""git init -q --bare origin; git clone -q origin first
         for name in first second; do
@@ -46,13 +47,15 @@ def test_two_clones_make_changes_in_turn(stack):
 
     turn("second", quota, "--renew")
     turn("first", "sed -i 's/m1: 10.0.0.1/m4: 10.0.0.4/' prod/cluster.yaml")
-    turn("second", "ssh -n root@10.0.0.4 'systemctl stop kedge; rm -r /etc/kedge /var/lib/kedge'")
+    turn("second", "ssh -n root@10.0.0.4 'systemctl stop kedge; rm -r /etc/kedge /var/lib/kedge'; echo '# m4 was replaced' >>prod/cluster.yaml")
     for name, stage in (("first", "trust"), ("second", "clients"), ("first", "members"), ("second", "drop")):
         turn(name, f"kedgeutl init prod --rotate-ca {stage} --force")
     check("hello" in as_admin("first", f"{guide('git-take')}\nkedgectl get greeting"), "the data")
 
-    stale = site.sh("cd review; git checkout -q .; cp -a ../first/prod/admin/client.key prod/admin; kedgeutl init prod --update", fails=True)
-    check("nothing was written" in stale, stale)
+    as_admin("second", f"echo unshared >prod/backup-key.txt\n{guide('git-take')}\ngrep -x unshared prod/backup-key.txt.~1~")
+    shared = site.sh("git -C origin rev-parse HEAD")
+    check("nothing was written" in site.sh(f"{GIT}; cd review; cp ../first/admins.txt .\n{guide('git-share')}", fails=True), "no refusal")
+    check_equal("the head after a clone without secrets has tried to share", site.sh("git -C origin rev-parse HEAD"), shared)
     check_equal("secrets in git", site.sh("git -C origin log -p | grep -acE 'PRIVATE KEY|AGE-SECRET-KEY|hunter2' || :"), "0\n")
     for i in (2, 3, 4):
         site.on(i, "grep -q hunter2 /etc/kedge/kedge.env && test $(stat -c %a /etc/kedge/member.key) = 600")

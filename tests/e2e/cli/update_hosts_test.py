@@ -1,9 +1,12 @@
 """The script of `kedgeutl init --update` on hosts where something else is broken or unusual."""
 
+import os
+import re
 from pathlib import Path
 
 import pytest
 
+from harness.programs import ROOT
 from harness.subjects.update import Site
 from harness.tally import check, check_equal
 
@@ -55,3 +58,26 @@ def test_keys_become_private_on_the_hosts(site):
     site.sh(site.script("--renew").replace(". ./steps.sh", "chmod -R go+rX .; . ./steps.sh"))
     check_equal("after a renewal", site.on(3, exposed), "")
     check_equal("the processes", site.pids(1, 2, 3), pids)
+
+
+def test_a_dead_host_does_not_keep_the_quorum_from_returning(site):
+    site.start()
+    for i in (2, 3):
+        site.on(i, "systemctl stop kedge")
+    os.remove(f"{site.hosts.top}/10.0.0.2/pid")
+    check("m2 stays down" in site.sh(site.script().replace("30s", "1s"), fails=True), "the dead host is reported")
+    site.sh("kedgectl put a b --command-timeout 60s")
+
+
+def test_a_lost_directory_is_rebuilt_although_a_host_is_lost_too(site):
+    site.start()
+    site.on(2, "systemctl stop kedge; rm -r /etc/kedge /var/lib/kedge")
+    blocks = re.findall(r"```sh\n(.*?)```", Path(ROOT, "docs/reference/lost-directory.md").read_text(), re.DOTALL)
+    site.sh(f"rm -r prod\n{blocks[0].replace('1 2 3', '1 3')}")
+    site.sh(site.script().replace("30s", "1s"), fails=True)  # its last command waits for m2
+    site.edit("  m3:", "  m2: 10.0.0.2\n  m3:")
+    site.sh(blocks[2])
+    for stage in ("members", "drop"):
+        site.sh(f"kedgeutl init prod --rotate-ca {stage}")
+        site.update()
+    check_equal("the members", sorted(site.ids()), ["m1", "m2", "m3"])

@@ -25,7 +25,7 @@ class Site:
             self.hosts.add(f"10.0.0.{i}")
 
     def sh(self, text, fails=False):
-        result = subprocess.run([*self.hosts.enter, "sh", "-e"], input=f"[ ! -e prod ] || . ./prod/admin/env\n{text}", text=True,
+        result = subprocess.run([*self.hosts.enter, "sh", "-e"], input=f"[ ! -e prod/admin/env ] || . ./prod/admin/env\n{text}", text=True,
                                 env=programs.environment() | {"PATH": f"{self.hosts.programs}:{os.environ['PATH']}"},
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=150, check=False)
         check((result.returncode != 0) == fails, f"exit status {result.returncode} of:\n{text}\n{result.stdout}")

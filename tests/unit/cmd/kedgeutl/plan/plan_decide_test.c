@@ -254,13 +254,17 @@ static bool update(struct world *w, bool unlucky)
         wanted += members[i].wanted;
     }
     require(w, plan.voters_after == (plan.quorum ? wanted : plan.voters_before), "the plan miscounts its voters");
-    bool skips = false, goes_on = true, leader_restarted = false;
+    bool skips = false, skips_host = false, goes_on = true, leader_restarted = false;
     for (const struct plan_step *s = plan.steps; goes_on && s < plan.steps + plan.count; s++) {
         const int at = s->member == NULL ? 0 : places[s->member - members],
                   former = s->former == NULL ? 0 : places[s->former - members];
         const bool skipped = (int)s->action == w->skipped_action, had_quorum = has_quorum(w, -1);
         const struct machine *m = w->addresses[at].machine;
-        if (s->action == PLAN_IF_DATA || s->action == PLAN_IF_MOVED) {
+        if (s->action == PLAN_IF_REACHABLE || s->action == PLAN_END_REACHABLE) {
+            skips_host = s->action == PLAN_IF_REACHABLE && m->unreachable && !skipped;
+        } else if (skips_host) {
+            continue;
+        } else if (s->action == PLAN_IF_DATA || s->action == PLAN_IF_MOVED) {
             skips = skipped || (s->action == PLAN_IF_DATA ? m->data == 0 : m->data != w->addresses[former].id);
             goes_on = !m->unreachable;
         } else if (s->action == PLAN_IF_CUT_OFF) {
@@ -303,6 +307,24 @@ static void mend(struct world *w)
     }
 }
 
+/* Whatever else is broken, a run starts each member that has its data on a reachable host. */
+static void start_what_can_start(struct world *w)
+{
+    bool is_unchanged = true;
+    for (int i = 0; i < w->used; i++) {
+        const struct address *a = &w->addresses[i];
+        is_unchanged &= a->wanted ? a->id != 0 && !a->learner && a->machine->data == a->id : a->id == 0;
+    }
+    if (!is_unchanged) {
+        return;
+    }
+    update(w, false);
+    for (int i = 0; i < w->used; i++) {
+        const struct address *a = &w->addresses[i];
+        require(w, !a->wanted || a->machine->unreachable || is_up(w, i), "a member waited for another host");
+    }
+}
+
 /* Returns the first violation, or NULL. */
 static const char *run_seed(unsigned seed, int skipped_action)
 {
@@ -323,6 +345,7 @@ static const char *run_seed(unsigned seed, int skipped_action)
         }
         update(w, true);
     }
+    start_what_can_start(w);
     mend(w);
     for (int run = 0; run < 3; run++) { /* regain the quorum; drop a learner that has lost its data; the rest */
         update(w, false);
@@ -353,13 +376,10 @@ static void test_the_model_notices_a_missing_step(void **state)
         enum plan_action action;
         const char *violation;
     } cases[] = {
-        {PLAN_SAFE_TO_STOP, "a restart cost the quorum"},
-        {PLAN_SAFE_TO_STOP, "a step cost the quorum"},
-        {PLAN_IF_DATA, "a member with data was replaced"},
-        {PLAN_RETIRE, "a removed member is still enabled"},
-        {PLAN_CHECK_HOST, "a host was not identified"},
-        {PLAN_CHECK_CONFIG, "files were not checked"},
-        {PLAN_PROMOTE, "steps remain"},
+        {PLAN_SAFE_TO_STOP, "a restart cost the quorum"},        {PLAN_SAFE_TO_STOP, "a step cost the quorum"},
+        {PLAN_IF_DATA, "a member with data was replaced"},       {PLAN_RETIRE, "a removed member is still enabled"},
+        {PLAN_CHECK_HOST, "a host was not identified"},          {PLAN_CHECK_CONFIG, "files were not checked"},
+        {PLAN_IF_REACHABLE, "a member waited for another host"}, {PLAN_PROMOTE, "steps remain"},
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
