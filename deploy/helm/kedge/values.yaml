@@ -84,7 +84,7 @@ backup:
   keep: last=7,hourly=24,daily=7,weekly=4
   # Archive the WAL at this interval, such as 30s, for point-in-time recovery. 0s turns that off.
   # If this is empty, a release that `helm install` creates takes 30s, and also flags.backup-compress=zstd.
-  # Set both yourself for `helm template`, for Argo CD and for a release of chart 0.3 or earlier.
+  # Set both yourself for `helm template`, for Argo CD, for reused volumes and for a release of chart 0.3 or earlier.
   walInterval: ""
   # Public keys from age-keygen. With at least one, backups are encrypted.
   encryptTo: []

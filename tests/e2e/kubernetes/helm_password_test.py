@@ -5,7 +5,6 @@ tests/packaging/node/helm_dependency_test.py runs the main procedures on a real 
 
 import contextlib
 import http.client
-import json
 import shlex
 import ssl
 import threading
@@ -125,7 +124,7 @@ def no_member_serves_without_a_valid_password(s):
 def the_install_finishes_once_the_secret_is_valid(s):
     s.set_secret(ODD_PASSWORD)
     notes = s.sh(f"helm upgrade shop ./shop {WAIT} --set etcd.replicas=3")
-    check("Authentication is enabled" in notes and "backups are not encrypted" in notes, notes)
+    check("Authentication is enabled" in notes and "backups are not encrypted" in notes and "is not archived" not in notes, notes)
     s.check_protected(3)
     s.sh(f"kubectl exec kedge-0 -- env ETCDCTL_PASSWORD={shlex.quote(ODD_PASSWORD)} kedgectl user list")
     args = s.objects("pods")["kedge-0"]["spec"]["containers"][0]["args"]
@@ -205,7 +204,8 @@ def the_only_member_waits_for_a_restore_after_losing_its_volume(s):
     s.page("helm-backup")
     s.ctl(0, "put after backup")
     s.sh("kubectl delete pod kedge-0; kubectl rollout status statefulset/kedge --timeout=2m")  # a member archives its WAL as it stops
-    s.await_refusal("kedge-0", "does not start an empty cluster", lambda: s.sh("kubectl delete pvc data-kedge-0 --wait=false; kubectl delete pod kedge-0"))
+    s.await_refusal("kedge-0", "does not start an empty cluster",
+                    lambda: s.sh("kubectl delete pvc data-kedge-0 --wait=false; kubectl delete pod kedge-0"))
     s.stop_members()
     s.upgrade("etcd.stopped=false,etcd.restore.id=1")
     s.check_protected(1, after="backup")
@@ -266,15 +266,16 @@ def test_a_release_of_chart_0_3_0_keeps_its_behavior_until_it_gets_a_password(si
     site.ctl(0, "put greeting hello")
     before = behavior(site)
     for flags in ("--wait --reuse-values", values):
-        site.sh(f"helm upgrade kedge {CHART} {flags}")
+        check("The WAL is not archived" in site.sh(f"helm upgrade kedge {CHART} {flags}"), "the notes do not offer the WAL archive")
         check_equal(f"the objects after {flags}", behavior(site), before)
     check("Authentication Status: false" in site.ctl(0, "auth status"), "the upgrade enabled authentication")
 
     site.ctl(0, "user add root --no-password")
     site.page("helm-password", DEPENDENCY_PAGE)
-    site.sh(f"helm upgrade kedge {CHART} --wait --reuse-values --set auth.rootPasswordSecret=kedge-root")
-    site.check_data(3, greeting="hello")
-    check(json.loads(site.ctl(0, "auth status -w json")).get("enabled"), "authentication is disabled")
-    site.sh(f"helm upgrade kedge {CHART} --wait --reuse-values --set auth.rootPasswordSecret=")
-    site.check_data(3, greeting="hello")
-    check(json.loads(site.ctl(0, "auth status -w json")).get("enabled"), "removing the value disabled authentication")
+    upgrade = f"helm upgrade kedge {CHART} --wait --reuse-values --set"
+    site.sh(f"{upgrade} auth.rootPasswordSecret=kedge-root,tls.requireClientCertificates=false")
+    site.stranger.check_refused_by(3)
+    for values in ("tls.requireClientCertificates=true", "auth.rootPasswordSecret="):
+        site.sh(f"{upgrade} {values}")
+        site.check_data(3, greeting="hello")
+        check("Authentication Status: true" in site.ctl(0, "auth status"), f"{values} disabled authentication")

@@ -8,8 +8,11 @@ import os
 import re
 import subprocess
 
-from harness import tally
+import pytest
+
+from harness import programs, tally
 from harness.fakes import buckets, dns
+from harness.programs import ROOT
 from harness.subjects.chart import CHART
 from harness.subjects.chart_site import MARKS, Site
 from harness.tally import check, wait_for
@@ -26,7 +29,7 @@ def restore(s):
     s.page("helm-backup")
     s.ctl(0, "put after backup")
     s.page("helm-restore")
-    s.check_data(3, greeting="hello")
+    s.check_data(3, greeting="hello", after="backup")  # from the WAL archive
     check(json.loads(s.ctl(1, "get size -w json"))["header"]["revision"] > 1_000_000_000, "the revision was not bumped")
     check("data.before-first-" in s.sh("kubectl exec kedge-1 -- ls /var/lib/kedge"), "the old data is gone")
     check("choose a new restore.id" in s.upgrade("restore.backup=other", good=False), "a changed restore was ignored")
@@ -178,3 +181,25 @@ def test_only_a_new_release_takes_the_default_size_of_its_volumes(stack):
     site.sh("helm uninstall kedge --no-hooks")
     assert size_after("install kedge", ",storage.size=8Gi") == "8Gi"
     assert size_after("upgrade kedge --reset-values") == "8Gi"
+
+
+def test_a_release_keeps_the_backup_defaults_that_it_was_created_with(stack):
+    limits_wal = "18155c8d"  # its chart limits the WAL archive, but does not turn it on
+    if programs.run("git", "-C", ROOT, "cat-file", "-e", limits_wal).status != 0:
+        pytest.skip(f"the Git history lacks {limits_wal}")
+    site = Site()
+    stack.callback(site.bucket.close)
+    site.store.start()
+    site.plane.start_server(300)
+    site.sh(f"git archive {limits_wal} deploy | tar -xC {site.folder}")
+
+    def defaults_after(command):
+        site.sh(f"helm {command} --no-hooks --set tls.source=none,backup.destination=volume")
+        return re.findall(r"wal=7d|log=30s|compress=zstd", site.sh("kubectl get statefulset kedge -o jsonpath={..args}"))
+
+    assert defaults_after(f"install kedge {site.folder}/deploy/helm/kedge --namespace=default --create-namespace") == ["wal=7d"]
+    for flag in ("--reuse-values", "--reset-values"):
+        assert defaults_after(f"upgrade kedge {CHART} {flag}") == ["wal=7d"]
+    site.sh("helm uninstall kedge --no-hooks")
+    for command in ("install", "upgrade"):
+        assert defaults_after(f"{command} kedge {CHART}") == ["wal=7d", "log=30s", "compress=zstd"]

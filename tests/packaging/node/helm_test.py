@@ -215,7 +215,7 @@ def backup_and_restore(t):
         t.ctl("put /after-backup x")
         guide(t, "helm-restore")
     t.check_cluster()
-    check("/after-backup" not in t.stored_keys(), "nothing was restored")
+    check("/after-backup" in t.stored_keys(), "the WAL archive was not restored")
     check(json.loads(t.ctl("get greeting -w json"))["header"]["revision"] > 1_000_000_000, "the revision was not bumped")
     check("data.before-first-" in t.sh("kubectl exec kedge-1 -- ls /var/lib/kedge"), "the old data is gone")
     check("choose a new restore.id" in t.refusal(upgrade("restore.backup=other")), "a changed restore was ignored")

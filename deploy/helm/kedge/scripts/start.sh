@@ -13,6 +13,10 @@ has_all_members() {
     [ "$(kedgectl member list 2>/dev/null | grep -c ', false$')" -ge "$(echo "$ETCD_INITIAL_CLUSTER" | tr , ' ' | wc -w)" ]
 }
 
+is_only_member() {
+    [ "$(echo "$ETCD_INITIAL_CLUSTER" | tr , '\n' | cut -d = -f 1)" = "$POD_NAME" ]
+}
+
 record_restore() {
     echo "$1" >>"$VOLUME/restores" && sync "$VOLUME/restores" "$VOLUME" || exit
 }
@@ -43,7 +47,7 @@ if [ -n "$FINISHED_TOKEN" ] && [ "${POD_NAME##*-}" != 0 ] && ! grep -qsxF -e "$F
 fi
 
 # kedge would refuse too, but only say that it found no other member.
-if [ "$ETCD_INITIAL_CLUSTER_STATE" = existing ] && [ ! -e "$VOLUME/data" ] && [ "${ETCD_INITIAL_CLUSTER#*,}" = "$ETCD_INITIAL_CLUSTER" ]; then
+if [ "$ETCD_INITIAL_CLUSTER_STATE" = existing ] && [ ! -e "$VOLUME/data" ] && is_only_member; then
     refuse "$POD_NAME has no data, and no other member to copy it from. It does not start an empty cluster." \
         "Restore a backup, as the chart's guide describes. To start without data, uninstall the release, delete its claim, and install it again."
 fi

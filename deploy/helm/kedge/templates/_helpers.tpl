@@ -100,8 +100,8 @@ labels:
 {{- define "kedge.isInstall" -}}
 {{- if .Release.IsInstall -}}
 true
-{{- else if include "kedge.seesCluster" . -}}
-{{- $traces := list (include "kedge.installed" . | fromJson) (include "kedge.finished" .) -}}
+{{- else if and (not (include "kedge.installed" . | fromJson)) (include "kedge.seesCluster" .) -}}
+{{- $traces := list (include "kedge.finished" .) -}}
 {{- range $i := until 7 -}}
 {{- $traces = append $traces (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" (include "kedge.name" $) $i)) -}}
 {{- end -}}
@@ -130,12 +130,17 @@ true
 {{- end -}}
 {{- end -}}
 
+{{/* "true" if the release limits its WAL archive. That default is older than the others, so it has a record of its own. */}}
+{{- define "kedge.limitsWAL" -}}
+{{- if or (include "kedge.installed" . | fromJson).limitsWAL (include "kedge.newBackupDefaults" .) }}true{{ end -}}
+{{- end -}}
+
 {{/* The value of --backup-keep. Releases up to 0.3 refuse the term wal=. */}}
 {{- define "kedge.backupKeep" -}}
 {{- $keep := include "kedge.text" .Values.backup.keep -}}
 {{- $isOld := regexMatch "^v?0\\.[0-3]\\." (include "kedge.text" .Values.image.tag) -}}
 {{- $keep -}}
-{{- if and (eq $keep "last=7,hourly=24,daily=7,weekly=4") (include "kedge.newBackupDefaults" .) (not $isOld) }},wal=7d{{ end -}}
+{{- if and (eq $keep "last=7,hourly=24,daily=7,weekly=4") (include "kedge.limitsWAL" .) (not $isOld) }},wal=7d{{ end -}}
 {{- end -}}
 
 {{/* The value of --backup-log, if any. */}}

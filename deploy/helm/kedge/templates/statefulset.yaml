@@ -9,13 +9,17 @@
 {{- $restoreID := include "kedge.text" $restore.id }}
 {{- $restoreMountsBackups := or (eq $backup.destination "volume") (include "kedge.restoresFromBackupVolume" .) }}
 {{- $restores := include "kedge.restores" . | fromJson }}
+{{- $installed := dict "replicas" .Values.replicas "tls" .Values.tls.source "storage" (include "kedge.storage" . | fromJson) "restores" $restores }}
+{{- range list "limitsWAL" "newBackupDefaults" }}
+{{- $_ := set $installed . (eq (include (printf "kedge.%s" .) $) "true") }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "kedge.metadata" (list . "") | nindent 2 }}
   annotations:
     # The next upgrade compares its values with these.
-    kedge/installed: {{ dict "replicas" .Values.replicas "tls" .Values.tls.source "storage" (include "kedge.storage" . | fromJson) "restores" $restores "newBackupDefaults" (not (empty (include "kedge.newBackupDefaults" .))) | toJson | quote }}
+    kedge/installed: {{ toJson $installed | quote }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ ternary 0 .Values.replicas .Values.stopped }}
