@@ -1,4 +1,4 @@
-"""`kedgectl snapshot save --freeze` moves a cluster's data without losing a write, between kedge and etcd 3.5 in both directions."""
+"""`kedgectl snapshot save --freeze` moves a cluster's data without losing a write, between kedge and etcd 3.5 or 3.6 in both directions."""
 
 import os
 
@@ -13,8 +13,12 @@ from harness.programs import KEDGE, KEDGEUTL, ctl, said
 from harness.tally import wait_for
 from harness.writer import Writer
 
-ETCD35, ETCDUTL35 = (os.path.join(programs.OFFICIAL, name) for name in ("etcd35", "etcdutl35"))
-needs_etcd = pytest.mark.skipif(not os.path.exists(ETCD35), reason="no etcd 3.5: tests/interop/build.sh etcd35")
+OLDER = [os.path.join(programs.OFFICIAL, name) for name in ("etcd35", "etcd36")]
+NEEDS_OLDER = [pytest.mark.own_suite("it needs etcd 3.5 and 3.6"),
+               pytest.mark.skipif(not all(map(os.path.exists, OLDER)), reason="no older etcd: tests/interop/build.sh older")]
+MOVES = [pytest.param(KEDGE, KEDGE, id="kedge")] + [
+    pytest.param(*pair, id=f"{direction}_{os.path.basename(etcd)}", marks=NEEDS_OLDER)
+    for etcd in OLDER for direction, pair in (("from", (etcd, KEDGE)), ("to", (KEDGE, etcd)))]
 FAST = ["--heartbeat-interval=50", "--election-timeout=500"]
 
 
@@ -27,14 +31,14 @@ def start(member):
 
 def restored(snapshot, program):
     member = Member(*FAST, program=program)
-    done = programs.run(KEDGEUTL if program == KEDGE else ETCDUTL35, "snapshot", "restore", snapshot, f"--data-dir={member.data}",
+    tool = KEDGEUTL if program == KEDGE else os.path.join(programs.OFFICIAL, os.path.basename(program).replace("etcd", "etcdutl"))
+    done = programs.run(tool, "snapshot", "restore", snapshot, f"--data-dir={member.data}",
                         f"--name={member.name}", f"--initial-cluster={member.initial}", f"--initial-advertise-peer-urls={member.peer_url}")
     assert done.status == 0, done.errors
     return start(member)
 
 
-@pytest.mark.parametrize(("old", "new"), [pytest.param(KEDGE, KEDGE, id="kedge"), pytest.param(ETCD35, KEDGE, id="from_etcd", marks=needs_etcd),
-                                          pytest.param(KEDGE, ETCD35, id="to_etcd", marks=needs_etcd)])
+@pytest.mark.parametrize(("old", "new"), MOVES)
 def test_the_snapshot_has_every_acknowledged_write(directory, old, new):
     cluster, snapshot = Cluster(3, *FAST, program=old).start(), os.path.join(directory, "moved.db")
     source = cluster.followers()[0]
@@ -45,11 +49,14 @@ def test_the_snapshot_has_every_acknowledged_write(directory, old, new):
     assert "corrupt cluster" in ctl(source, "del", "key/0").errors
     source.stop()
     assert "corrupt cluster" in ctl(start(source), "put", "k", "v").errors
+    if new == OLDER[1]:  # etcd 3.6 refuses a snapshot of version 3.7. etcd 3.5 does not read that version.
+        said(source, "downgrade", "enable", "3.6")
+        wait_for("the downgrade", lambda: '"storageVersion":"3.6.0"' in said(source, "endpoint", "status", "-w", "json"))
     said(source, "snapshot", "save", "--freeze", snapshot)
 
     member = restored(snapshot, new)
     assert set(said(member, "get", "--prefix", "--keys-only", "key/").split()) == {f"key/{n}" for n in writer.acknowledged}
-    if new == ETCD35:
+    if new != KEDGE:
         said(member, "alarm", "disarm")
     wait_for("a write to the new cluster", lambda: ctl(member, "put", "k", "v").status == 0)
 

@@ -88,8 +88,10 @@ class Pod:
         self.process.may_exit(0, 1)
 
     def is_ready(self):
-        if self.process is None or len(self.containers) != 1 or "readinessProbe" not in self.containers[0]:
+        if self.process is None or len(self.containers) != 1:
             return False
+        if "readinessProbe" not in self.containers[0]:
+            return self.process.poll() is None
         get = self.containers[0]["readinessProbe"]["httpGet"]
         (port,) = [p["containerPort"] for p in self.containers[0]["ports"] if p["name"] == get["port"]]
         try:
@@ -165,7 +167,8 @@ class Kubelet(threading.Thread):
                     records.setdefault((name, dns.A), []).append(pod.address)
                     if pod.spec.get("subdomain") == metadata["name"]:
                         records[f"{pod.name}.{name}", dns.A] = [pod.address]
-        self.names.records = records
+        # A pod's search domains complete the short names of its namespace.
+        self.names.records = records | {(name.removesuffix(".default.svc"), kind): found for (name, kind), found in records.items()}
 
     def step(self):
         pods = {pod["metadata"]["uid"]: pod for pod in self.plane.get("/api/v1/pods")["items"]}

@@ -1,0 +1,6 @@
+etcd:
+  enabled: true
+externalEtcd:
+  host: []
+  existingSecret: ""
+  secretPasswordKey: etcd-root-password
