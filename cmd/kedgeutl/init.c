@@ -97,7 +97,7 @@ static const char *update(struct init *init, const struct cli_call *call)
                                          .removes_several = cli_bool(call, "remove-members"),
                                          .dry_run = init->dry_run};
     const struct plan_text plan = lacks_secrets ? plan_without_secrets(&init->tree, &init->cluster)
-                                                : plan_make(&init->tree, &init->cluster, options);
+                                                : plan_update(&init->tree, &init->cluster, options);
     if (plan.refusals != NULL) {
         return refuse(init, plan.refusals);
     }

@@ -149,7 +149,7 @@ static const char *describe(struct plan_survey *s, const struct plan *plan, bool
     return buffer_move_text(&script, s->arena);
 }
 
-struct plan_text plan_make(struct init_tree *tree, const struct init_cluster *cluster, struct plan_options options)
+struct plan_text plan_update(struct init_tree *tree, const struct init_cluster *cluster, struct plan_options options)
 {
     struct arena *arena = tree->arena;
     struct plan_survey survey = {

@@ -20,7 +20,7 @@ struct plan_text {
 };
 
 /* Adds the script's functions to the tree. */
-struct plan_text plan_make(struct init_tree *tree, const struct init_cluster *cluster, struct plan_options options);
+struct plan_text plan_update(struct init_tree *tree, const struct init_cluster *cluster, struct plan_options options);
 /* What the directory alone shows, for a dry run that cannot ask the members. */
 struct plan_text plan_without_secrets(struct init_tree *tree, const struct init_cluster *cluster);
 
