@@ -35,7 +35,7 @@ def test_the_files_stay_consistent_through_renewals_repeats_and_interruptions():
     check("interrupted" in kedgeutl("init", "prod", "--renew").errors, "a renewal in an interrupted stage")
     site.init("--rotate-ca=drop")
     site.refused("drop", "the rotation is not complete", "does not respond")
-    check_equal("the directory", sorted(os.listdir("prod")), [".generated", "admin", "ca", "clients", "cluster.yaml", "members", "previous", "retired-1"])
+    check_equal("the directory", sorted(os.listdir("prod")), [".generated", ".gitignore", "admin", "ca", "clients", "cluster.yaml", "members", "previous", "retired-1"])
     check_equal("what was set aside", sorted(os.listdir("prod/retired-1")), ["ca", "renewal-1"])
     check(not verifies("prod/members/m1/ca.crt", "client/client.crt"), "m1 trusts the old CA")
     site.init("--renew")
