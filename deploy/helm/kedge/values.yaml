@@ -119,6 +119,8 @@ restore:
   backup: ""
   lineage: ""
   allowIncomplete: false
+  # A restore is refused if these values are left over from the last one. To use them again on purpose, give that restore's ID here.
+  sameAs: ""
 
 service:
   type: ClusterIP

@@ -113,6 +113,18 @@ def a_freeze_can_be_ended(s):
     s.writer.wait_for_more(3)
 
 
+def a_second_attempt_on_the_old_volumes_claims_no_restore(s):
+    s.sh(block("freeze") + block("restore") + block("thaw") + "helm uninstall kedge")
+    s.writer.wait_for_more(3)
+    wait_for("the end of all members", lambda: not {"kedge-0", "kedge-1", "kedge-2"} & s.objects("pods").keys())
+    install = block("install")
+    s.sh(install[install.index("helm install"):].replace("--wait", "--wait --set bootstrap=false"))
+    check("Nothing new was restored" in s.sh(block("freeze") + block("restore")), "Helm claims a restore")
+    s.sh(block("thaw") + "helm uninstall kedge; kubectl delete pvc data-kedge-0 data-kedge-1 data-kedge-2; kubectl delete secret kedge-root")
+    s.sh(block("install"))
+    s.writer.wait_for_more(3)
+
+
 def the_move_loses_no_write(s):
     s.sh(block("freeze"))
     check("The backup is restored" in s.sh(block("restore")), "Helm does not print what the guide promises")
@@ -157,7 +169,8 @@ def a_repeated_way_back_keeps_the_new_writes(s):
 def test_a_dependency_with_a_password_moves_and_returns(stack):
     dns.alone()
     tally.run_steps([etcd_has_users_and_an_application_that_keeps_writing, a_wrong_password_freezes_nothing, a_freeze_can_be_ended,
-                     the_move_loses_no_write, repeated_steps_keep_the_new_writes, an_upgrade_that_brings_etcd_back_finds_it_frozen,
+                     a_second_attempt_on_the_old_volumes_claims_no_restore, the_move_loses_no_write, repeated_steps_keep_the_new_writes,
+                     an_upgrade_that_brings_etcd_back_finds_it_frozen,
                      the_way_back_loses_no_write, a_repeated_way_back_keeps_the_new_writes], Move(stack, PARENT, "etcd.", PASSWORD))
 
 

@@ -155,7 +155,9 @@ def a_wrong_or_missing_secret_stops_upgrades_but_no_member(s):
 def a_restore_sets_the_current_password_and_keeps_other_users(s):
     s.ctl(0, "user add reader:other")
     s.page("helm-backup")
-    s.page("helm-change-password", DEPENDENCY_PAGE)
+    change = programs.run(f"{ROOT}/tests/docs/run", "--show", "helm-change-password", f"{ROOT}/docs/{DEPENDENCY_PAGE}").out
+    s.sh(change.partition("kubectl rollout restart")[0] + "true")  # an interruption
+    s.sh(change)
     s.check_protected(3)
     s.ctl(0, "put after backup")
     backup = max(Path(s.folder).glob("*/**/kedge-*Z-r*.db*"), key=lambda path: path.name)
@@ -224,16 +226,42 @@ def new_members_join_with_authentication(s):
 
 
 def enabling_the_dependency_again_starts_no_empty_cluster(s):
+    def defaults():
+        return s.sh("kubectl get statefulset kedge -o jsonpath={..args}{..resources.requests.storage}")
+
+    before = defaults()
     s.upgrade("etcd.enabled=false")
     wait_for("the end of all members", lambda: not {"kedge-0", "kedge-1", "kedge-2"} & s.objects("pods").keys())
-    s.upgrade("etcd.enabled=true")
+    check("Nothing new was restored" in s.upgrade("etcd.enabled=true"), "the last restore was repeated")
     s.check_protected(3, after="backup")
+    check_equal("the flags and the size", defaults(), before)
+
+
+def a_restore_refuses_the_values_of_the_last_one(s):
+    s.stop_members()
+    check("set restore.from= for the latest backup" in s.upgrade("etcd.stopped=false,etcd.restore.id=3", good=False), "another error")
+    s.upgrade("etcd.stopped=false,etcd.restore.id=3,etcd.restore.sameAs=2")
+    s.check_protected(3, after="backup")
+    s.stop_members()
+    check("restore.sameAs=3" in s.upgrade("etcd.stopped=false,etcd.restore.id=4", good=False), "sameAs applied twice")
 
 
 def test_one_member_with_tls_and_no_client_certificates(site):
     tally.run_steps([an_upgrade_of_the_parent_adds_the_cluster_and_its_secret, the_only_member_waits_for_a_restore_after_losing_its_volume,
                      a_lost_password_is_reset_without_a_backup, new_members_join_with_authentication,
-                     enabling_the_dependency_again_starts_no_empty_cluster], site)
+                     enabling_the_dependency_again_starts_no_empty_cluster, a_restore_refuses_the_values_of_the_last_one], site)
+
+
+def test_an_upgrade_after_a_timeout_revokes_the_permission_to_bootstrap(site):
+    site.page("helm-password", DEPENDENCY_PAGE)
+    site.kubelet.held = {"kedge-0"}
+    site.sh(f"helm install shop ./shop {WAIT} --timeout 3s --set application=false", good=False)
+    site.kubelet.held = set()
+    site.sh("kubectl rollout status statefulset/kedge --timeout=2m")
+    site.kubelet.held = {"kedge-1", "kedge-2"}
+    site.sh(f"helm upgrade shop ./shop {WAIT} --timeout 3s --set application=false,etcd.replicas=3", good=False)
+    records = site.objects("configmaps")
+    check(records["kedge-finished"]["data"]["FINISHED"] != records["kedge-bootstrap"]["data"]["FINISHED_BEFORE"], records)
 
 
 def test_rendered_manifests_enable_authentication_without_hooks(site):

@@ -54,7 +54,8 @@ def a_reinstall_reuses_the_volumes_only_when_asked(s):
     subprocess.run(["age-keygen", "-o", key], check=True, capture_output=True)
     literals = " ".join(f"--from-literal={k}={v}" for k, v in buckets.keys().items())
     s.sh(f"kubectl create secret generic bucket-keys {literals}; kubectl create secret generic backup-key --from-file={key}")
-    s.sh(f"helm install kedge {CHART} --set bootstrap=false,backup.destination=bucket,backup.bucket.credentialsSecret=bucket-keys "
+    # Without the WAL archive, the later restores return to their backups.
+    s.sh(f"helm install kedge {CHART} --set bootstrap=false,backup.walInterval=0s,backup.destination=bucket,backup.bucket.credentialsSecret=bucket-keys "
          f"--set 'backup.bucket.url={s.bucket.url('prod', endpoint=s.bucket.endpoint)}' --set backup.encryptTo={{$(age-keygen -y {key})}}")
     check(s.certificates()["kedge-ca"] == ca, "the CA changed")
     s.check_data(3, greeting="hello", after="restore")

@@ -96,17 +96,40 @@ labels:
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end -}}
 {{- end -}}
 
+{{/* Not empty if a member's volume exists. Volumes outlive `helm uninstall`, and the upgrade that disables a dependency. */}}
+{{- define "kedge.hasVolumes" -}}
+{{- range $i := until 7 -}}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" (include "kedge.name" $) $i) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Not empty in an install, and in the upgrade that adds this chart to a parent. Any trace of an earlier cluster rules out the latter. */}}
 {{- define "kedge.isInstall" -}}
 {{- if .Release.IsInstall -}}
 true
 {{- else if and (not (include "kedge.installed" . | fromJson)) (include "kedge.seesCluster" .) -}}
-{{- $traces := list (include "kedge.finished" .) -}}
-{{- range $i := until 7 -}}
-{{- $traces = append $traces (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" (include "kedge.name" $) $i)) -}}
+{{- if not (or (include "kedge.finished" .) (include "kedge.hasVolumes" .)) }}true{{ end -}}
 {{- end -}}
-{{- if not (compact $traces) }}true{{ end -}}
 {{- end -}}
+
+{{/* The defaults that the cluster was created with, as JSON. If only its volumes are left, the ConfigMap NAME-restores has them. */}}
+{{- define "kedge.recordedDefaults" -}}
+{{- if include "kedge.installed" . | fromJson -}}
+{{- include "kedge.installed" . -}}
+{{- else if include "kedge.hasVolumes" . -}}
+{{- include "kedge.record" (list . "-restores") | fromJson | dig "DEFAULTS" "{}" -}}
+{{- else -}}
+{}
+{{- end -}}
+{{- end -}}
+
+{{/* The defaults for this revision to record, as JSON. */}}
+{{- define "kedge.defaults" -}}
+{{- $defaults := dict "storage" (include "kedge.storage" . | fromJson) -}}
+{{- range list "limitsWAL" "newBackupDefaults" -}}
+{{- $_ := set $defaults . (eq (include (printf "kedge.%s" .) $) "true") -}}
+{{- end -}}
+{{- toJson $defaults -}}
 {{- end -}}
 
 {{/* "true" if this release is certainly new, so that it can take new defaults. `helm template` cannot tell. */}}
@@ -117,13 +140,13 @@ true
 {{/* The value `storage` with a size, as JSON. Kubernetes cannot change the size of an existing release, whose default was 8Gi. */}}
 {{- define "kedge.storage" -}}
 {{- $default := ternary "12Gi" "8Gi" (not (empty (include "kedge.isNew" .))) -}}
-{{- $size := .Values.storage.size | default (include "kedge.installed" . | fromJson | dig "storage" "size" $default) -}}
+{{- $size := .Values.storage.size | default (include "kedge.recordedDefaults" . | fromJson | dig "storage" "size" $default) -}}
 {{- dict "size" $size "className" .Values.storage.className | toJson -}}
 {{- end -}}
 
 {{/* "true" if the release was created with the backup defaults of `kedgeutl init`. An older release keeps its behavior. */}}
 {{- define "kedge.newBackupDefaults" -}}
-{{- with include "kedge.installed" . | fromJson -}}
+{{- with include "kedge.recordedDefaults" . | fromJson -}}
 {{- if .newBackupDefaults }}true{{ end -}}
 {{- else -}}
 {{- include "kedge.isNew" . -}}
@@ -132,7 +155,7 @@ true
 
 {{/* "true" if the release limits its WAL archive. That default is older than the others, so it has a record of its own. */}}
 {{- define "kedge.limitsWAL" -}}
-{{- if or (include "kedge.installed" . | fromJson).limitsWAL (include "kedge.newBackupDefaults" .) }}true{{ end -}}
+{{- if or (include "kedge.recordedDefaults" . | fromJson).limitsWAL (include "kedge.newBackupDefaults" .) }}true{{ end -}}
 {{- end -}}
 
 {{/* The value of --backup-keep. Releases up to 0.3 refuse the term wal=. */}}
@@ -175,10 +198,11 @@ true
 {{- lookup "v1" "ConfigMap" $.Release.Namespace (print (include "kedge.name" $) (last .)) | dig "data" dict | toJson -}}
 {{- end -}}
 
-{{/* The source of each restore.id that this release has used, as JSON. */}}
+{{/* The source of each restore.id that the data on the volumes has been through, as JSON. */}}
 {{- define "kedge.earlierRestores" -}}
-{{- with include "kedge.installed" . | fromJson -}}
-{{- merge .restores (include "kedge.record" (list $ "-restores") | fromJson | dig "RESTORES" "{}" | fromJson) | toJson -}}
+{{- $installed := include "kedge.installed" . | fromJson -}}
+{{- if or $installed (include "kedge.hasVolumes" .) -}}
+{{- merge (dig "restores" dict $installed) (include "kedge.record" (list . "-restores") | fromJson | dig "RESTORES" "{}" | fromJson) | toJson -}}
 {{- else -}}
 {}
 {{- end -}}
@@ -230,7 +254,7 @@ true
 
 {{/* A hash of the values that choose the backup to restore. */}}
 {{- define "kedge.restoreSource" -}}
-{{- omit .Values.restore "id" "identitySecret" | toJson | sha256sum | trunc 8 -}}
+{{- omit .Values.restore "id" "identitySecret" "sameAs" | toJson | sha256sum | trunc 8 -}}
 {{- end -}}
 
 {{- define "kedge.podSettings" -}}

@@ -9,6 +9,7 @@ It also outlives `helm uninstall`. A later install therefore records in FINISHED
 Neither hook runs in a rollback, which must not repeat a restore.
 
 A third hook, NAME-restores, records each restore.id that was used. The StatefulSet has the same record, but a rollback resets it.
+This hook also keeps the cluster's defaults for when only the volumes are left.
 */ -}}
 {{- $restoring := include "kedge.restoring" . }}
 {{- $isInstall := include "kedge.isInstall" . }}
@@ -19,6 +20,9 @@ A third hook, NAME-restores, records each restore.id that was used. The Stateful
 {{- if or $isInstall (not $pending.RESTORE_TOKEN) (eq (get $pending "ATTEMPT") $finished) }}{{ $pending = dict }}{{ end }}
 {{- $attempt := "" }}
 {{- $token := "" }}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "kedge.name" .) }}
+{{- /* Whether an install that timed out has formed its cluster. As a dependency, it may only have waited for the application. */}}
+{{- $isFormed := false }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -31,6 +35,10 @@ metadata:
 data:
   {{- if $restoring }}
   {{- $token = printf "%s-%d" $id .Release.Revision }}
+  {{- if and $set (not .Values.bootstrap) }}
+  {{- /* The volumes are from an earlier release, which may have had this ID and revision. */}}
+  {{- $token = print $token (regexReplaceAll "[^0-9]" (toString $set.metadata.creationTimestamp) "") }}
+  {{- end }}
   RESTORE_TOKEN: {{ quote $token }}
   ATTEMPT: {{ quote $attempt }}
   {{- else }}
@@ -47,16 +55,26 @@ data:
   {{- $attempt = $pending.ATTEMPT }}
   {{- $token = $pending.RESTORE_TOKEN }}
   {{- end }}
+  {{- $permission := include "kedge.record" (list . "-bootstrap") | fromJson }}
+  {{- if and $set $permission.ETCD_INITIAL_CLUSTER_STATE (hasKey $permission "FINISHED_BEFORE") (eq (get $permission "FINISHED_BEFORE") $finished) }}
+  {{- $attempt = include "kedge.attempt" . }}
+  {{- $isFormed = and (gt (int $set.spec.replicas) 0) (ge (dig "status" "readyReplicas" 0 $set | int) (int $set.spec.replicas)) }}
+  {{- end }}
 {{- end }}
-{{- if and $attempt (not .Values.stopped) }}
+{{- if or $isFormed (and $attempt (not .Values.stopped)) }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "kedge.metadata" (list . "-finished") | nindent 2 }}
   annotations:
+    {{- if $isFormed }}
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-weight: "-2"
+    {{- else }}
     helm.sh/hook: post-install,post-upgrade
     helm.sh/hook-weight: "1"
+    {{- end }}
     helm.sh/hook-delete-policy: before-hook-creation
 data:
   FINISHED: {{ quote $attempt }}
@@ -75,4 +93,5 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation
 data:
   RESTORES: {{ include "kedge.restores" . | quote }}
+  DEFAULTS: {{ include "kedge.defaults" . | quote }}
 {{- end }}

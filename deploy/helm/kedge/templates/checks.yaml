@@ -76,16 +76,25 @@
 {{- fail "monitoring.alerts needs monitoring.serviceMonitor, which sets the job label that the alerts select" }}
 {{- end }}
 
+{{- $earlier := include "kedge.earlierRestores" . | fromJson }}
+{{- $source := get $earlier (include "kedge.text" $restore.id) }}
+{{- if and $source (ne $source (include "kedge.restoreSource" .)) }}
+{{- fail "the restore values have changed, but restore.id has not: choose a new restore.id to restore again" }}
+{{- end }}
+{{- /* `helm upgrade --reuse-values` and values files keep the choice of the last restore, which may be months old. */}}
+{{- $last := regexReplaceAll "-[0-9]+$" (include "kedge.record" (list . "-finished") | fromJson | dig "FINISHED_TOKEN" "") "" }}
+{{- $chosen := list }}
+{{- range list "from" "at" "backup" "lineage" }}{{ if get $restore . }}{{ $chosen = append $chosen (printf "restore.%s=" .) }}{{ end }}{{ end }}
+{{- if and $restoring $chosen (eq (get $earlier $last) (include "kedge.restoreSource" .)) (ne (include "kedge.text" (get $restore "sameAs")) $last) }}
+{{- fail (printf "the restore values are still those of the restore %s: set %s for the latest backup, or restore.sameAs=%s to repeat that choice" $last (join "," $chosen) $last) }}
+{{- end }}
+
 {{- $installed := include "kedge.installed" . | fromJson }}
 {{- if $installed }}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $running := or $set.spec.replicas (dig "status" "replicas" 0 $set) }}
 {{- if and $restoring $running }}
 {{- fail "a restore needs a stopped cluster: upgrade with stopped=true, wait until the pods are gone, and try again" }}
-{{- end }}
-{{- $source := get (include "kedge.earlierRestores" . | fromJson) (include "kedge.text" $restore.id) }}
-{{- if and $source (ne $source (include "kedge.restoreSource" .)) }}
-{{- fail "the restore values have changed, but restore.id has not: choose a new restore.id to restore again" }}
 {{- end }}
 {{- if and (not $restoring) (lt (int .Values.replicas) (int $installed.replicas)) (or .Values.stopped (not $running)) }}
 {{- fail (printf "replicas cannot be lowered while the cluster is stopped, except in a restore: keep replicas=%d until it runs" (int $installed.replicas)) }}

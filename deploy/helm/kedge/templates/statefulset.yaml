@@ -9,10 +9,8 @@
 {{- $restoreID := include "kedge.text" $restore.id }}
 {{- $restoreMountsBackups := or (eq $backup.destination "volume") (include "kedge.restoresFromBackupVolume" .) }}
 {{- $restores := include "kedge.restores" . | fromJson }}
-{{- $installed := dict "replicas" .Values.replicas "tls" .Values.tls.source "storage" (include "kedge.storage" . | fromJson) "restores" $restores }}
-{{- range list "limitsWAL" "newBackupDefaults" }}
-{{- $_ := set $installed . (eq (include (printf "kedge.%s" .) $) "true") }}
-{{- end }}
+{{- $installed := merge (include "kedge.defaults" . | fromJson) (dict "replicas" .Values.replicas "tls" .Values.tls.source) }}
+{{- $_ := set $installed "restores" $restores }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
