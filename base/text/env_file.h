@@ -13,8 +13,9 @@ struct env_assignment {
  * are skipped, and variables are not expanded. Of several assignments to one name, the last one counts. */
 bool env_file_next(struct arena *arena, const char **text, struct env_assignment *out);
 
-/* Returns NULL, or an error in the arena if the file's assignments depend on the version of systemd. env_file_next reads
- * such a file as version 254 does, so call this first. `path` is only for the error, which quotes nothing from the text. */
+/* Returns NULL, or an error in the arena if the file's assignments depend on the version of systemd. env_file_next
+ * reads such a file as version 254 does, so call this first. `path` is only for the error, which quotes nothing from
+ * the text. */
 const char *env_file_check(struct arena *arena, const char *path, const char *text);
 
 #endif

@@ -94,7 +94,8 @@ int start_found(struct start *start)
 
 /* --- joining ------------------------------------------------------------------------------------------------------ */
 
-/* In a planned move, the empty host joins while the member of the same name still runs. A lost member does not respond. */
+/* In a planned move, the empty host joins while the member of the same name still runs. A lost member does not
+ * respond. */
 static bool is_moving(const struct start *start)
 {
     const struct start_facts *facts = &start->facts;

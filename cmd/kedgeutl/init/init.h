@@ -64,7 +64,8 @@ void init_add(struct init *init, const char *argument);
 void init_secrets_ignore(struct init *init);
 /* Sets init->in_git. */
 void init_secrets_ask_git(struct init *init);
-/* Whether a missing secret is probably in another copy of the directory: in git, or in a dry run without the CA's key. */
+/* Whether a missing secret is probably in another copy of the directory: in git, or in a dry run without the CA's
+ * key. */
 bool init_secrets_come_separately(const struct init *init);
 void init_secrets_note_missing(struct init *init, const char *directory, const char *name);
 /* Makes the secrets private, unless this is a dry run. Warns of those that git tracks. */

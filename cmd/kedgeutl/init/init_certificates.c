@@ -109,7 +109,8 @@ static bool is_due(const struct init_ca *ca, const X509 *certificate)
            ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate), now) > 0;
 }
 
-/* Only a renewal replaces a key that another administrator may have. init itself needs no client's key but the admin's. */
+/* Only a renewal replaces a key that another administrator may have. init itself needs no client's key but the
+ * admin's. */
 static bool needs_new_key(struct init *init, const struct holder *holder, X509 *certificate)
 {
     if (has_key(init, holder, holder->directory, certificate)) {

@@ -39,7 +39,8 @@ enum init_stage init_stage_parse(const char *name); /* INIT_STAGE_NONE if there 
 
 /* Finds the stage and reads the CAs. Call init_rotation_free also after an error. */
 const char *init_rotation_load(struct init_rotation *rotation);
-/* Whether this new-ca-STAGE has only a key that is also beside its certificate. git moves the certificate, but no key. */
+/* Whether this new-ca-STAGE has only a key that is also beside its certificate. git moves the certificate, but no
+ * key. */
 bool init_rotation_is_leftover(const struct init_rotation *rotation, const char *name);
 void init_rotation_free(struct init_rotation *rotation);
 /* See init_ca_set_days. */
