@@ -1,14 +1,25 @@
 """Assertions with a description, and waits for a condition."""
 
+import os
 import time
+import traceback
 
 from harness import processes, scope
+
+__tracebackhide__ = True  # pytest then ends a traceback at the line that made the check
+
+
+def callers():
+    """The line that made a check, after the line of its test if a helper of the harness made it."""
+    frames = [frame for frame in traceback.extract_stack() if frame.filename != __file__]
+    outside = [frame for frame in frames if not frame.filename.startswith(os.path.dirname(__file__))]
+    return ", ".join(dict.fromkeys(f"{os.path.basename(frame.filename)}:{frame.lineno}" for frame in outside[-1:] + frames[-1:]))
 
 
 def expect(what, good, detail=""):
     """Unlike check, this lets the test go on, and fails it at its end."""
     if not good:
-        processes.problems.append(f"{what}: {detail}")
+        processes.problems.append(f"{callers()}: {what}: {detail}")
 
 
 def equal(what, got, wanted):

@@ -71,6 +71,13 @@ def test_a_fault_fails_and_the_files_are_kept(run_pytest, fault):
     assert sum(path.stat().st_blocks * 512 for path in kept.rglob("*")) < 20e6
 
 
+@pytest.mark.parametrize("body", ["tally.equal('x', 1, 2)", "tally.wait('x', lambda: False, 0)", "tally.check(False, 'x')"])
+def test_a_failed_check_shows_the_line_of_its_test(run_pytest, body):
+    out = run_pytest(body).out
+    line = HEADER.count("\n") + 4
+    assert f"planted_test.py:{line}: " in out and "tally.py" not in out, out
+
+
 def test_the_debugger_finds_the_member_running(run_pytest):
     assert "('running', True)" in run_pytest("assert False", "--pdb", stdin="p 'running', member.running()\ncontinue\n").out
 
