@@ -205,12 +205,16 @@ def masked(result):
 def compare(member, args, text, differences):
     ours = masked(ctl(member, *args, text=text))
     theirs = masked(run(ETCDCTL, f"--endpoints={member.endpoint}", *args, text=text))
+    if ours != theirs and args[:2] == ["endpoint", "status"]:
+        # A backend commit changes the size of the database. Commits are seconds apart, so one of our two calls saw what etcdctl saw.
+        ours = masked(ctl(member, *args, text=text))
     if ours[0] == 0 and theirs[2] in (b"Error: table not supported as output format", COUNT_REFUSED):
         return
     if ours[:2] != theirs[:2] or not ours[2].startswith(theirs[2]):  # kedgectl may say more of what is wrong
         differences.append(f"{' '.join(args)} {text or ''}\n  kedgectl {ours}\n  etcdctl  {theirs}")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @pytest.mark.etcd
 def test_prints_what_etcdctl_prints(member):
     for key, value in [("k1", "x y"), ("k2", "2"), ("k1", "x y"), ("bin", "\x01\u00ff\"q\"\n"), ("uni", "ä€😀")]:

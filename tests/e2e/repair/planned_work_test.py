@@ -65,6 +65,7 @@ def test_a_move_to_an_empty_host_is_no_repair_but_a_lost_disk_is(three):
     new.initial = three.initial().replace(old.peer_url, new.peer_url)
     join(first, new)
     three.change("remove", id_at(first, old))
+    old.process.wait(60)
     check_no_repair(new, kept_data=False)
 
     lost = id_at(first, new)

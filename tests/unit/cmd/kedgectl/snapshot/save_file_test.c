@@ -263,6 +263,7 @@ static int end_by(int number)
     pid_t child = fork();
     if (child == 0) {
         struct save_file f;
+        signal(number, SIG_DFL); /* a background job and nohup start the test with some signals ignored */
         bool good = save_file_open(&f, &arena, path) == NULL && save_file_write(&f, bytes_str("half")) == NULL;
         if (good && write(ready[1], "x", 1) == 1) {
             pause();
