@@ -199,6 +199,7 @@ def test_previous_values_of_writes_and_of_history(member, stubs):
     few(member, watch)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @changes_keys
 def test_keys_only_reads_the_leases_of_changed_keys(member, stubs):
     """The lease table serves the other keys."""

@@ -183,6 +183,7 @@ def test_a_watch_lives_until_its_caller_goes(kedge):
     check("kvs" in post(kedge, "kv/range", {"key": b64("long")}), "the member goes on")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_who_reads_nothing_holds_nobody_up(kedge):
     lazy, value = Stream(kedge, "watch", create("slow")), b64("v" * 100000)
     for _ in range(200):  # 20 MB, which no socket's buffers take

@@ -124,6 +124,7 @@ def requests():
         yield "POST", "/v3/kv/range", b'{"key":"Zm9v"}', {name: value}
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_each_answer_is_etcds():
     kedge, etcd = Member().start(), Member(program=ETCD).start()
     for request in requests():

@@ -71,6 +71,7 @@ def check_events(name, watch):
     check_equal(f"{name}: events, and those with prev_kv", (len(events), sum(events)), (KEYS + 1, KEYS))
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_stopped_watchers_share_a_large_delete(member, stubs, stack):
     fill(stubs)
     stopped = [watch(stack, member) for watch in (grpc_watch, http_watch) * 8]

@@ -112,6 +112,7 @@ def grant_leases(member):
         link.close()
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_the_largest_requests(member, stubs):
     kv, leases, puts = stubs.kv, stubs.lease, nested("request_put")
     answer = try_(member, "72,240 nested puts", 700, kv.Txn, puts)

@@ -305,6 +305,7 @@ def test_methods(server):
     equal("methods that the member counts and the table lacks, or the reverse", served ^ entry_points.methods(), set())
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_gateway(server):
     for path, method in entry_points.gateway_routes().items():
         for row in (row for row in METHODS if row.split()[0] == short(method)):
@@ -316,6 +317,7 @@ def test_gateway(server):
                 judge(server, path, row, name, answer, acts_as in METHODS[row][0])
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_pages(server):
     """Each path is also tried on the ports that must not serve it."""
     peers = server.peers()
@@ -434,6 +436,7 @@ def proxy_to(server, certificate, *flags):
     return Proxy(programs.KEDGE, f"--endpoints=https://{server.secure['client']}", *certificates.client_flags(server.authority, certificate), *flags)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_the_proxy_grants_what_the_member_grants(server):
     names = {name for name, caller in server.callers.items() if not caller.certificate}
     with proxy_to(server, "nameless") as proxy:
@@ -486,6 +489,7 @@ def test_an_opened_backup_is_for_local_programs_only(server, directory):
             view.communicate(timeout=90)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 @pytest.mark.etcd
 def test_etcd_agrees_with_the_table(authority):
     with Server(authority, program=programs.ETCD) as etcd:

@@ -91,6 +91,7 @@ def answers_by_certificate(program):
     return answers
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 @pytest.mark.etcd
 def test_certificates_name_users():
     for mine, theirs in zip(answers_by_certificate(programs.KEDGE), answers_by_certificate(programs.ETCD)):

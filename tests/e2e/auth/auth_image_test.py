@@ -68,6 +68,7 @@ def a_follower_passes_a_promotion_on_with_its_caller(cluster):
     wait_for("the promotion", lambda: kedgectl(ROOT, "member", "promote", number, endpoints=follower.endpoint).status == 0)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @pytest.mark.flags("--bcrypt-cost=4", *SHORT_LOGS)
 def test_members_that_start_from_a_snapshot(cluster):
     who_gets_an_image_gets_its_users(cluster)

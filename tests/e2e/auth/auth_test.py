@@ -182,6 +182,7 @@ def large_anonymous_writes(members):
         say(member, [ROOT], "alarm disarm")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_kedge_decides_as_etcd_does():
     members = [Member("--bcrypt-cost=4", program=program).start() for program in (programs.KEDGE, programs.ETCD)]
     prepare(members)

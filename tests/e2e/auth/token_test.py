@@ -23,6 +23,7 @@ USERS = ["user add root:r", "user grant-role root root", "user add alice:a", "ro
          "role grant-permission r readwrite k", "user grant-role alice r", "auth enable"]  # fmt: skip
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 @pytest.mark.parametrize("method, name", METHODS)
 def test_tokens_are_good_at_both(method, name, folder):
     subprocess.run(["openssl", *KEYS[name].split(), "-out", os.path.join(folder, name)], check=True, capture_output=True)

@@ -43,6 +43,7 @@ def grow_the_store(stubs):
     return stubs.put(b"fill", bytes(1000000))
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @pytest.mark.root
 @pytest.mark.parametrize("write", [grow_the_wal, grow_the_store])
 def test_a_follower_with_a_full_disk_declines(site, write):

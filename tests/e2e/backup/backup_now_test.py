@@ -4,12 +4,15 @@ import json
 import os
 import time
 
+import pytest
+
 from harness.cluster import Cluster
 from harness.programs import KEDGECTL, begin, ended, kedgectl
 from harness.subjects.backup import backups, check_file, put_some
 from harness.tally import expect, wait
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_each_in_its_own_folder(folder):
     cluster = Cluster(3)
     for member in cluster.members:

@@ -142,6 +142,7 @@ def test_the_killed_tool_leaves_a_part_that_the_next_save_takes(member, folder, 
     expect_good(member.endpoint, path)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_the_killed_tool_at_any_moment(member, folder, path):
     """Against the server itself, at moments from its start to its end: a file that has the name is whole."""
     begun = time.monotonic()
@@ -159,6 +160,7 @@ def test_the_killed_tool_at_any_moment(member, folder, path):
     expect_good(member.endpoint, path)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_the_killed_server_is_an_error_and_nothing_stays(member, folder, path):
     put_some(member, 19, 1000000)
     for _ in range(3):

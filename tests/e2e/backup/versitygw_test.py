@@ -35,6 +35,7 @@ def backing_up(store, target, *flags):
     return member.start()
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @pytest.mark.timeout(600 + MB)
 def test_a_large_backup_takes_little_memory(store):
     store.make("large")

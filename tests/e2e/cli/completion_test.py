@@ -38,6 +38,7 @@ SHELLS = {
 }
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @pytest.mark.parametrize("shell", [pytest.param("bash", marks=pytest.mark.quick), "zsh", "fish"])
 def test_at_a_terminal(shell, folder):
     if shutil.which(shell) is None:

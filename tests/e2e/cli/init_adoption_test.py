@@ -37,6 +37,7 @@ def imitate_an_earlier_release():
         shutil.rmtree(f"prod/{name}", ignore_errors=True)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @pytest.mark.parametrize(("commit", "stages"), [(None, 0), (None, 2), *REAL])
 def test_edits_members_renewals_and_rotations_are_adopted(directory, commit, stages):
     os.chdir(directory)

@@ -63,6 +63,7 @@ class Mirror:
         self.process.communicate()
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @WITH_ETCD_ON_EITHER_SIDE
 def test_keys_and_changes_arrive(source, destination):
     put_many(source, "all/", 2500, 10)

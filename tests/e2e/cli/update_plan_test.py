@@ -16,6 +16,7 @@ def site(stack):
     return Site(stack)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_a_member_that_is_down_costs_neither_the_quorum_nor_its_data(site):
     site.start()
     ids = site.ids()

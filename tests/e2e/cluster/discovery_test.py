@@ -52,6 +52,7 @@ def refused(program, *flags):
         return member.output(20)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_by_dns():
     dns.alone()
     names = dns.NameServer()
@@ -91,6 +92,7 @@ def test_dns_does_not_know():
         check("multiple discovery or bootstrap flags are set" in text, text)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_by_another_cluster():
     registry, members = Member().start(), three()
     found = ["--discovery-token=t1", f"--discovery-endpoints={registry.endpoint}"]
@@ -107,6 +109,7 @@ def test_by_another_cluster():
         check("failed to join discovery cluster (discovery: cluster is full" in text, text)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_tokens_of_the_other_cluster_run_out():
     """Who waits for the others longer than a token lives still learns of them."""
     registry, members = Member("--auth-token-ttl=1").start(), [Member(name=name) for name in "abc"]

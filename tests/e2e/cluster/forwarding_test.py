@@ -280,6 +280,7 @@ def add_users(ctl):
         check_equal(command, ctl(*command.split()).status, 0)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_a_forwarded_call_has_its_clients_identity(authority):
     """The peer certificate is named root, so a call that took the forwarding member's identity would be allowed."""
     def ctl(name, at, *command):
@@ -305,6 +306,7 @@ def test_a_forwarded_call_has_its_clients_identity(authority):
             check("permission denied" in ctl("ann", member, "get", "a").errors, "the revoked role still counts")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_credentials_from_tls_stay_off_a_plain_peer_connection(authority):
     identity = certificates.client_flags(authority, "root")
     with Cluster(3, *certificates.server_flags(authority)[:4], "--bcrypt-cost=4", scheme="https", identity=identity) as cluster:

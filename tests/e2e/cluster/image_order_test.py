@@ -7,6 +7,8 @@ import re
 import struct
 
 
+import pytest
+
 from harness.cluster import Cluster, Stubs
 from harness.preload import library
 from harness.tally import expect
@@ -76,6 +78,7 @@ def judge(trace):
     expect("the store's name", any(name.endswith("/db") and seen.name(name) for name in seen.files), str(seen.loose))
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_an_image_becomes_durable_in_order():
     cluster = Cluster(3, "--snapshot-count=20", "--max-wals=1", "--snapshot-catchup-entries=1")
     for member in cluster.members:

@@ -81,6 +81,7 @@ def test_a_member_that_was_away_gets_an_image(cluster):
     wait_same(cluster)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_a_kill_at_any_moment_of_an_install_leaves_a_member_that_starts(cluster):
     """PR13501: also while it recovers from one that was cut short."""
     late = cluster.followers()[0]
@@ -208,6 +209,7 @@ def test_a_second_image_comes_while_the_first_is_installed(cluster):
     check_tidy(late)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_a_watcher_across_an_image_sees_each_revision_once(cluster, stack):
     late = cluster.followers()[0]
     with Stubs(late) as s:
@@ -262,6 +264,7 @@ def test_a_new_member_begins_with_an_image_and_goes_on_after_a_restart(cluster):
     check_tidy(joining)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_a_leader_stops_while_the_receiver_takes_nothing(cluster):
     late, leader = cluster.followers()[0], cluster.leader()
     late.kill()

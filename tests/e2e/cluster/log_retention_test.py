@@ -5,6 +5,7 @@ import glob
 import time
 
 import grpc
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness.cluster import Cluster, Stubs
@@ -32,6 +33,7 @@ def wait_for_checkpoint(member):
         time.sleep(0.05)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_a_stopped_follower_catches_up_without_a_snapshot():
     cluster = Cluster(3, "--unsafe-no-fsync")
     for member in cluster.members:

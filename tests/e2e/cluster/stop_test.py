@@ -152,6 +152,7 @@ def test_a_stop_under_load_beside_clients_that_take_nothing(member, stack):
         expect(f"writer {writer}'s last acknowledged value", got and int(got[0].value) >= n, f"{got}, not {n}")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_the_chunks_of_a_stream_are_bounded(member):
     channel = channel_of(member)
     kv = stubs.KVStub(channel)

@@ -2,11 +2,14 @@
 
 from pathlib import Path
 
+import pytest
+
 from harness.preload.powerloss import convert
 from harness.preload.powerloss.server import Server
 from harness.tally import check
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_every_cut_serves_what_etcd_had():
     server = Server()
     convert.make_folder(server.data)

@@ -159,6 +159,7 @@ def test_a_damaged_store_is_made_again(member):
     check_equal("after it", rows(member.start()), wanted)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_a_repair_does_not_disable_authentication(member):
     member.flags += ["--migrate-disable-auth"]
     start(member)
@@ -185,6 +186,7 @@ def test_a_damaged_image_does_not_cost_the_store(member):
     check(is_etcds(member), "the image was not made again")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @pytest.mark.flags(ON, *OFTEN)
 @pytest.mark.etcd
 def test_a_follower_that_got_an_image(cluster):

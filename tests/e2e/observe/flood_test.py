@@ -4,6 +4,7 @@ notices. Three members; the controller, its neighbours and whoever looks ask one
 import json
 import re
 
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from harness import programs
@@ -67,6 +68,7 @@ def screen(member):
     return top.read(), ended
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_top_names_a_flood_and_a_quota_stops_it(cluster, stack):
     member, second, third = cluster.members
     for i in range(3):

@@ -122,6 +122,7 @@ def start_refused_or_sound(member, what):
     return 1
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @pytest.mark.parametrize("flags", [[], [LARGE]], ids=["small", "large"])
 def test_at_start(flags):
     member = filled()

@@ -172,6 +172,7 @@ def test_each_source_restores_undoes_and_recovers(member):
         check_equal(f"the value after a recovery with {flags}", value(), "new")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_one_node_restores_a_kubeadm_cluster():
     shared = tempfile.mkdtemp()
     os.mkdir(f"{shared}/backups")

@@ -79,6 +79,7 @@ def test_report():
         "An earlier deletion in this range (revision 7) was not undone. To undo several deletions, pass --revision or --at."])
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_a_deletion_far_back():
     m = server()
     put(m, b"far", b"value")
@@ -112,6 +113,7 @@ def paused_while_writing(member, *args):
         time.sleep(0.001)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_many_keys_with_an_interruption_and_races():
     count, last = 12000, b"m/011999"
     m = server()

@@ -92,6 +92,7 @@ def test_a_store_at_its_quota_is_written_to_again(member):
     check(again.status == 0, f"still no room: {again.errors[:300]}, {status(member)}")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @pytest.mark.flags("--backend-map-bytes=33554432", "--quota-backend-bytes=-1")
 def test_a_store_at_the_end_of_its_address_space_is_written_to_again(member):
     test_a_store_at_its_quota_is_written_to_again(member)

@@ -71,6 +71,7 @@ def check_clients_are_served(small):
         check(health.status != 0 and "no space left on this member's disk" in health.errors + health.out, f"{program} names no cause: {health}")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_a_follower_with_a_full_disk_stops_nobody(cluster, folder):
     *others, small = cluster.members
     lead(cluster, others[0])

@@ -1,4 +1,4 @@
-"""SIGKILL under load. make prove runs 200 rounds with a random seed."""
+"""SIGKILL under load. make prove runs more rounds with a random seed."""
 
 import pytest
 

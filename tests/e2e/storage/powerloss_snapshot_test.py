@@ -55,6 +55,7 @@ def test_a_snapshot_is_written_once(follower):
     check_equal("the copies of the data", round(copies), 1)
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_each_cut_has_the_old_data_or_the_snapshot(follower):
     # The trace starts with the files that were there already.
     counts = {keys_after_start(follower) for _, begun in cuts(f"{follower.data}.trace", follower.data, every=5) if begun}

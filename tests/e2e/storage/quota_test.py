@@ -47,6 +47,7 @@ def test_the_recipe_of_the_manual_leaves_a_store_that_is_written_to(cluster):
     check_equal("alarms", said(leader, "alarm", "list"), "")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 @pytest.mark.parametrize("cluster", [pytest.param(1, marks=pytest.mark.quick), 3], indirect=True)
 def test_after_a_compaction_the_alarm_ends_by_itself(cluster):
     leader = cluster.leader()
@@ -59,6 +60,7 @@ def test_after_a_compaction_the_alarm_ends_by_itself(cluster):
     check_equal("alarms", said(leader, "alarm", "list"), "")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_without_room_the_alarm_stays(cluster):
     leader = cluster.leader()
     said(leader, "compact", fill(leader))  # an alarm that has ended by itself must not end the next one

@@ -5,6 +5,8 @@ import http.client
 import json
 import shutil
 
+import pytest
+
 from harness.clients.gateway import b64
 from harness.subjects.rotation import Site, context_of
 from harness.tally import check, check_equal
@@ -32,6 +34,7 @@ def writing(site):
         connection.close()
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_a_rotation_fails_no_write_and_refuses_every_unsafe_step(stack):
     site = Site().start()
     site.wait_until_ready()

@@ -25,6 +25,7 @@ def member_at(authority, name, address, host):
     return member
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 @pytest.mark.parametrize(("address", "host"), [pytest.param("fe80::{}/64", "[fe80::{}%25lo]", id="link-local"),
                                                pytest.param("10.213.0.{}/32", "10.213.0.{}", id="local-address")])
 def test_a_member_joins(authority, address, host):

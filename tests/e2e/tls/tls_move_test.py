@@ -28,6 +28,7 @@ def restart(cluster, member):
     cluster.leader()
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_from_http_to_https(cluster, authority, stack):
     load = stack.enter_context(Writer(lambda number: kedgectl("put", "a", str(number), endpoints=cluster.endpoints), pause=0.05))
     for member in cluster.members:
@@ -46,6 +47,7 @@ def test_from_http_to_https(cluster, authority, stack):
     cluster.same_hash()
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 @pytest.mark.etcd
 @pytest.mark.parametrize("etcds", [1, 2])
 def test_beside_etcd(authority, etcds):

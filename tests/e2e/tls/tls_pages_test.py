@@ -85,6 +85,7 @@ def test_a_stream_goes_on_until_the_client_leaves(curl):
     check_equal("still there", curl("/health", "--http2")[1], "200")
 
 
+@pytest.mark.slow("it takes too much CPU time for CI", sanitizer="any")
 def test_prometheus_scrapes(member, curl, folder):
     """Debian's, as a monitoring system that has a client certificate."""
     program = shutil.which("prometheus")

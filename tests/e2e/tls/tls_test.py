@@ -103,6 +103,7 @@ def shown_by(member):
     return subprocess.run(["openssl", "x509", "-noout", "-issuer", "-serial"], input=out, capture_output=True, check=False).stdout
 
 
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_certificates_are_renewed_under_load(cluster, authority, files, stack):
     """All of them ten times: clients' by renaming, members' as Kubernetes mounts a secret; in between the authority changes."""
     successor, signer, shown = certificates.Authority(authority.folder, "successor"), authority, set()

@@ -1,4 +1,4 @@
-/* Only in make prove with sanitizers: the simulator is slow in those builds. */
+/* Only in make prove: it takes too much CPU time for CI, which runs a sample of seeds instead. */
 #include "base/canary.h"
 #include "base/log.h"
 #include "chaos/sim/sim.h"

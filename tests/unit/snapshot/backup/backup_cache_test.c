@@ -1,4 +1,5 @@
 /* What a member requests from a bucket that it has read before. The tests count requests and bytes, and time nothing. */
+/* Only in make prove: it takes too much CPU time for CI. */
 #include "base/crc32c.h"
 #include "snapshot/backup/backup_archive.h"
 #include "snapshot/s3/object_store.h"
