@@ -17,7 +17,7 @@ WERROR   ?=
 FUZZ     ?=
 # RELEASE=1: as in releases, with link-time optimization. The name is too common to take it from the environment.
 RELEASE  :=
-# How far clang's analyzer follows the paths of a function. It gives up at 225,000 steps by itself: `make prove` goes there.
+# How far clang's analyzer follows the paths of a function. By itself, it gives up at 225,000 steps.
 TIDY_STEPS ?= 75000
 
 # CC=aarch64-linux-gnu-gcc builds for arm64, with the packages that `./bootstrap dist` installs.
@@ -326,7 +326,7 @@ $(B)/whole: $(B)/cmd/kedge/main.o $(LIB_O) $(LIBCMD)
 	$(link) $(LDLIBS)
 
 .PHONY: prove
-prove: ## every suite of tests/suites that has no result for this commit yet (many hours)
+prove: ## every suite of tests/suites that has no result for these sources yet (one night)
 	@tests/prove
 
 .PHONY: fresh
@@ -377,8 +377,9 @@ $(B)/tidy/%.ok: %.c $(B)/%.o .clang-tidy
 	@touch $@
 
 # Without the static analyzer, which takes most of the time. This also reports clang's compiler warnings.
-tidy-quick: $(OWN_C:%.c=$(B)/tidy-quick/%.ok) ## clang-tidy on every C file, without the static analyzer
-	@echo "tidy-quick: $(words $(OWN_C)) files, no findings"
+TIDY_C = $(OWN_C)
+tidy-quick: $(patsubst %.c,$(B)/tidy-quick/%.ok,$(filter $(TIDY_C),$(OWN_C))) ## clang-tidy without the static analyzer
+	@echo "tidy-quick: $(words $^) files, no findings"
 $(B)/tidy-quick/%.ok: %.c $(call files,$(LIB_DIRS) cmd chaos tests,*.h) $(GEN_H) .clang-tidy
 	@mkdir -p $(@D)
 	@clang-tidy-14 --quiet '--checks=-clang-analyzer-*,clang-diagnostic-*' $< -- $(CPPFLAGS) $(STD) $(WARNINGS) >$@ 2>&1 || \

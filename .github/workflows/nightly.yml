@@ -16,8 +16,8 @@ jobs:
           - differential corruption emergencies
           - e2e-all e2e-address unit-address
           - e2e-thread unit-thread
-          - fuzz-ports
-          - fuzz-files
+          - fuzz-ports fuzz-files
+          - canaries unit-all etcd-interop alert-rules
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     container:
@@ -30,7 +30,7 @@ jobs:
         with:
           fetch-depth: 0 # some tests build earlier releases
       - uses: ./.github/actions/tools
-      - run: ./bootstrap tools && ./bootstrap prove && tests/prove ${{ matrix.suites }}
+      - run: ./bootstrap tools && ./bootstrap prove && BUDGET=4 tests/prove --again ${{ matrix.suites }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

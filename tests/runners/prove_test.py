@@ -1,6 +1,7 @@
-"""Checks tests/prove with a small table: failures, skips, requirements, time limits, interruptions and uncommitted changes."""
+"""Checks tests/prove with a small table: failures, skips, requirements, time limits, interruptions and changed sources."""
 
 import os
+import runpy
 import shutil
 import signal
 import subprocess
@@ -38,6 +39,22 @@ busy) # calm 1m background
     sleep 0.5; echo "busy ended" >>build/ran ;;
 measures) # calm 1m quiet
     ;;
+left) # pair 1m waits
+    touch build/left; timeout 60 sh -c 'until [ -e build/right ]; do sleep 0.1; done' ;;
+right) # pair 1m waits
+    touch build/right; timeout 60 sh -c 'until [ -e build/left ]; do sleep 0.1; done'; sleep 0.3; echo "right ended" >>build/ran ;;
+alone) # pair 1m
+    ;;
+code) # ci 1m
+    : one
+
+    : two ;;
+manual) # ci 1m uses:docs
+    ;;
+guide) # ci 1m uses:helm.md
+    ;;
+fuzzer) # ci 1m
+    [ "${BUDGET:-1}" -lt 9 ] ;;
 exotic) # rare 1m kernel fix
     ;;
 needs-kernel) echo "not this one"; exit 77 ;;
@@ -81,8 +98,6 @@ def test_an_interrupted_run_leaves_no_process_and_resumes(number):
     Path("build/fixed").touch()
     check_equal("resumed", prove("good", status=0), ["waits"])
     prove("--status", "good", status=0)
-    commit()
-    prove("--status", "good", status=1, shows=["0 passed, 2 not passed"])
 
 
 def test_failures_skips_and_missing_requirements_do_not_pass():
@@ -97,18 +112,17 @@ def test_failures_skips_and_missing_requirements_do_not_pass():
 
 def test_a_suite_has_a_time_limit():
     prove("first", status=0)
-    next(Path("build/prove").glob("*/results")).write_text("first\tpas\0")  # as after a power loss
+    os.truncate("build/prove/results", os.path.getsize("build/prove/results") - 1)  # as after a power loss
     prove("hangs", status=1, shows=["exceeded its time limit"])
     prove("--status", "first", "hangs", status=1, shows=["not run first", "FAILED hangs"])
 
 
-def test_a_changed_tree_records_nothing():
-    prove("undoes", status=0, shows=["no more results are recorded"])
-    prove("edits", status=0, shows=["no more results are recorded"])
-    prove("first", status=0, shows=["no results are recorded"])
-    prove("--status", "first", status=1)
+def test_a_suite_whose_sources_change_meanwhile_records_nothing():
+    prove("undoes", status=0, shows=["is not recorded"])
+    prove("edits", status=0, shows=["is not recorded"])
+    prove("--status", "edits", status=1)
     Path("new").unlink()
-    prove("--status", "first", "edits", status=1, shows=["0 passed, 2 not passed"])
+    prove("--status", "undoes", "edits", status=1, shows=["0 passed, 2 not passed"])
 
 
 def test_a_suite_that_the_machine_can_never_run_is_listed_with_the_reason():
@@ -116,25 +130,87 @@ def test_a_suite_that_the_machine_can_never_run_is_listed_with_the_reason():
     prove("exotic", status=1)
 
 
-def head():
-    return subprocess.check_output(["git", "rev-parse", "HEAD"], text=True)[:8]
+def write(path, text="text"):
+    Path(path).parent.mkdir(parents=True, exist_ok=True)
+    Path(path).write_text(text)
 
 
-def test_a_later_commit_carries_only_passes_that_still_stand():
-    Path("build/fixed").touch()
-    prove("first", "fails", "exits", status=0)
-    first = head()
-    prove(f"--carry={first}", "first", status=1, shows=["an earlier commit"])
+def edit_table(old, new):
+    write("tests/suites", Path("tests/suites").read_text().replace(old, new))
+
+
+ALL = ["code", "manual", "guide", "fuzzer"]
+
+
+def test_a_change_invalidates_only_the_suites_that_test_it():
+    check_equal("first run", prove("ci", status=0), ALL)
+    for what, change, affected in [
+        ("a commit", commit, []),
+        ("a page", lambda: write("docs/guides/tls.md"), ["manual"]),
+        ("the README", lambda: write("README.md"), ["manual"]),
+        ("a page that a suite names", lambda: write("docs/guides/helm.md"), ["manual", "guide"]),
+        ("its settings", lambda: write("tests/docs/guides/helm.toml"), ["manual", "guide"]),
+        ("a fuzz target", lambda: write("tests/fuzz/target"), ["fuzzer"]),
+        ("the end of a row", lambda: edit_table(": two", ": three"), ["code"]),
+        ("a duration", lambda: edit_table("ci 1m", "ci 2m"), []),
+        ("what the rows share", lambda: edit_table("#!/bin/bash", "#!/bin/bash\nset -e"), ALL),
+        ("a new file", lambda: write("raft/a b"), ALL),
+        ("its commit", commit, []),
+        ("its content", lambda: write("raft/a b", "other"), ALL),
+        ("the way back", lambda: write("raft/a b"), []),
+        ("its mode", lambda: Path("raft/a b").chmod(0o755), ALL),
+        ("its name", lambda: Path("raft/a b").rename("raft/c"), ALL),
+    ]:
+        change()
+        check_equal(what, prove("ci", status=0), affected)
+    check_equal("--again", prove("--again", "ci", status=0), ALL)
+
+
+def test_a_larger_budget_runs_only_the_suites_that_use_it(monkeypatch):
+    prove("ci", status=0)
+    for budget, status, ran in [("3", 0, ["fuzzer"]), ("2", 0, []), ("9", 1, ["fuzzer"]), ("1", 1, []), ("0.5", 1, [])]:
+        monkeypatch.setenv("BUDGET", budget)
+        check_equal(budget, prove("ci", status=status), ran)
+
+
+def write_page(*arguments):
+    return subprocess.run(["tests/record/write", *arguments], capture_output=True, text=True, check=False)
+
+
+def test_a_run_continues_from_the_page_in_another_clone():
+    edit_table("exotic) # rare", "exotic) # ci")
+    for tier in ("good", "bad", "slow", "dirty", "calm", "pair"):
+        edit_table(f"# {tier} ", "# correctness ")
+    names = [suite.name for suite in runpy.run_path("tests/prove")["read_table"]()]
+    write("tests/record/suites.tsv", "".join(f"{name}\tIt works.\n" for name in names[1:]))
+    write("docs/reference/other")
+    for path in ("tests/record/write", "deploy/dist/source", "base/version.h"):
+        write(path)
+        shutil.copy(f"{ROOT}/{path}", path)
+    check("only one has first" in write_page().stderr, "a suite without a text was accepted")
+    write("tests/record/suites.tsv", "".join(f"{name}\tIt works.\n" for name in names))
     commit()
-    Path("build/fixed").unlink()
-    prove("fails", status=1)
+    prove("--results=build/elsewhere", "code", "manual", "fails", "exotic", status=1)
+    check(write_page("build/mistyped").returncode == 1, "a missing file was accepted")
+    check("2 have passed. The test machine cannot run 1. Failed: 1." in write_page("build/elsewhere").stdout, "a wrong summary")
     commit()
-    prove(f"--carry={first}", status=2)
-    check_equal("ran", prove(f"--carry={first}", "first", "fails", "skips", status=1, shows=["not run fails", "1 passed"]), [])
-    second = head()
-    commit()
-    prove(f"--carry={second}", "first", "exits", status=1, shows=["not run exits"])
-    prove("--status", "first", status=0, shows=[f"passed first at {first}"])
+    subprocess.run("git clone -q . build/clone && mkdir build/clone/build && touch build/clone/build/fixed", shell=True, check=True)
+    os.chdir("build/clone")
+    check_equal("resumed", prove("ci", status=0), ["guide", "fuzzer"])
+    prove("fails", status=1, shows=["passed fails", "FAILED fails"])
+    check("4 have passed" in write_page().stdout, "the earlier passes were lost")
+    write("raft/a")
+    check("0 have passed" in write_page().stdout, "passes outlived their sources")
+
+
+def test_each_real_suite_says_what_it_shows():
+    os.chdir(ROOT)
+    names = [suite.name for suite in runpy.run_path("tests/prove")["read_table"]()]
+    check_equal("texts", len(runpy.run_path("tests/record/write")["read_purposes"](names)), len(names))
+
+
+def test_only_suites_that_wait_run_side_by_side():
+    check_equal("the end", prove("pair", status=0)[2:], ["right ended", "alone"])
 
 
 def test_a_quiet_suite_runs_alone():
