@@ -100,6 +100,7 @@ def test_a_kill_at_any_moment_of_an_install_leaves_a_member_that_starts(cluster)
 
 @pytest.mark.failpoints
 @pytest.mark.parametrize("step", STEPS)
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_a_crash_at_each_step_of_an_install_leaves_a_member_that_starts(cluster, step):
     late = cluster.followers()[0]
     late.kill()
@@ -194,6 +195,7 @@ def test_the_steps_become_durable_in_their_order(cluster):
 
 
 @pytest.mark.failpoints
+@pytest.mark.slow("it takes too much CPU time for CI")
 def test_a_second_image_comes_while_the_first_is_installed(cluster):
     """etcd#20271 / PR20553, etcd#18055: the earlier one is finished or dropped, and the later one counts."""
     late = cluster.followers()[0]
