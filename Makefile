@@ -117,16 +117,16 @@ $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto
 	@mkdir -p $(GEN)
 	protoc-c -I. --c_out=$(GEN) $<
 
-$(SOUND)/gen/%.o: $(GEN)/%.c | $(GEN_H)
+$(SOUND)/gen/%.o: $(GEN)/%.c Makefile | $(GEN_H)
 	@mkdir -p $(@D)
 	$(CC) $(CPPFLAGS) $(STD) $(CODEGEN) $(LTO) $(CFLAGS) $(SANFLAGS) -MMD -MP -c $< -o $@
 
 compile = $(CC) $(CPPFLAGS) $(STD) $(WARNINGS) $(CODEGEN) $(LTO) $(CFLAGS) $(SANFLAGS) -MMD -MP -c $< -o $@
-$(SOUND)/%.o: %.c | $(GEN_H)
+$(SOUND)/%.o: %.c Makefile | $(GEN_H)
 	@mkdir -p $(@D)
 	$(compile)
 ifneq ($(CANARIES),)
-$(B)/%.o: %.c | $(GEN_H)
+$(B)/%.o: %.c Makefile | $(GEN_H)
 	@mkdir -p $(@D)
 	$(compile) -DKEDGE_CANARIES
 endif

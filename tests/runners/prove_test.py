@@ -48,6 +48,7 @@ alone) # pair 1m
 code) # ci 1m
     : one
 
+# a comment
     : two ;;
 manual) # ci 1m uses:docs
     ;;
@@ -118,11 +119,20 @@ def test_a_suite_has_a_time_limit():
 
 
 def test_a_suite_whose_sources_change_meanwhile_records_nothing():
-    prove("undoes", status=0, shows=["is not recorded"])
-    prove("edits", status=0, shows=["is not recorded"])
+    prove("undoes", status=1, shows=["is not recorded"])
+    prove("first", "edits", status=1, shows=["is not recorded", "0 passed, 2 failed"])
     prove("--status", "edits", status=1)
     Path("new").unlink()
     prove("--status", "undoes", "edits", status=1, shows=["0 passed, 2 not passed"])
+
+
+def test_a_failure_survives_a_touched_file_and_another_file_of_results():
+    edit_table("touch -d '1 hour' .gitignore", "[ -e build/fixed ] || ! touch -d '1 hour' .gitignore")
+    prove("undoes", status=1)
+    prove("--results=build/elsewhere", "fails", status=1)
+    Path("build/fixed").touch()
+    prove("--results=build/elsewhere", "undoes", status=1, shows=["FAILED undoes"])
+    prove("fails", status=1, shows=["FAILED fails"])
 
 
 def test_a_suite_that_the_machine_can_never_run_is_listed_with_the_reason():
@@ -198,6 +208,10 @@ def test_a_run_continues_from_the_page_in_another_clone():
     os.chdir("build/clone")
     check_equal("resumed", prove("ci", status=0), ["guide", "fuzzer"])
     prove("fails", status=1, shows=["passed fails", "FAILED fails"])
+    write("stray")
+    check("0 have passed" in write_page().stdout, "a new file left the results valid")
+    Path("stray").unlink()
+    prove("--status", "code", "manual", status=0)
     check("4 have passed" in write_page().stdout, "the earlier passes were lost")
     write("raft/a")
     check("0 have passed" in write_page().stdout, "passes outlived their sources")
