@@ -31,6 +31,15 @@ static void wait_for(struct raw_http2 *raw, short events, int timeout_ms)
     poll(&p, 1, timeout_ms);
 }
 
+static ssize_t read_some(struct raw_http2 *raw)
+{
+    ssize_t n = recv(raw->fd, buffer_reserve(&raw->in, 65536), 65536, 0);
+    if (n > 0) {
+        raw->in.len += (size_t)n;
+    }
+    return n;
+}
+
 void raw_http2_send(struct raw_http2 *raw, const void *data, size_t len)
 {
     const uint8_t *p = data;
@@ -40,7 +49,7 @@ void raw_http2_send(struct raw_http2 *raw, const void *data, size_t len)
             return; /* the server closed: what it said about it is read later */
         }
         if (n < 0) {
-            raw_http2_receive(raw, 0);
+            read_some(raw); /* without handling it: the response to a ping would land inside this frame */
             wait_for(raw, POLLOUT, 1);
             continue;
         }
@@ -235,12 +244,12 @@ const char *raw_http2_receive(struct raw_http2 *raw, int quiet_ms)
     }
     do {
         wait_for(raw, POLLIN, 1);
-        ssize_t n = recv(raw->fd, buffer_reserve(&raw->in, 65536), 65536, 0);
+        ssize_t n = read_some(raw);
+        const bool has_ended = n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
+        describe_frames(raw);
         if (n > 0) {
-            raw->in.len += (size_t)n;
-            describe_frames(raw);
             quiet = pause_of((uint64_t)quiet_ms);
-        } else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
+        } else if (has_ended) {
             if (!raw->ended) {
                 buffer_printf(&raw->text, "EOF\n");
             }
