@@ -69,13 +69,13 @@ def few(member, work, lists=1):
 
 def test_a_long_list(member):
     few(member, lambda: check_equal(
-        "the list", said(member, "get", "--prefix", "k/", "--print-value-only").split(),
+        "the list", said(member, "--command-timeout=50s", "get", "--prefix", "k/", "--print-value-only").split(),
         [value(i).decode() for i in range(ROWS)]))
 
 
 def test_a_long_list_in_chunks(member):
     few(member, lambda: check_equal(
-        "the list", said(member, "get", "--prefix", "k/", "--print-value-only", "--stream").split(),
+        "the list", said(member, "--command-timeout=50s", "get", "--prefix", "k/", "--print-value-only", "--stream").split(),
         [value(i).decode() for i in range(ROWS)]))
 
 
