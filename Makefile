@@ -17,7 +17,7 @@ WERROR   ?=
 FUZZ     ?=
 # RELEASE=1: as in releases, with link-time optimization. The name is too common to take it from the environment.
 RELEASE  :=
-# How far clang's analyzer follows the paths of a function. By itself, it gives up at 225,000 steps.
+# How far clang's analyzer follows the paths of a function. Its own default is 225,000 steps.
 TIDY_STEPS ?= 75000
 
 # CC=aarch64-linux-gnu-gcc builds for arm64, with the packages that `./bootstrap dist` installs.
@@ -326,7 +326,7 @@ $(B)/whole: $(B)/cmd/kedge/main.o $(LIB_O) $(LIBCMD)
 	$(link) $(LDLIBS)
 
 .PHONY: prove
-prove: ## every suite of tests/suites that has no result for these sources yet (one night)
+prove: ## every suite of tests/suites that has no result for these sources yet (many hours)
 	@tests/prove
 
 .PHONY: fresh

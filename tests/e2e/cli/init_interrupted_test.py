@@ -166,7 +166,7 @@ def test_every_call(directory, kind, stages):
         init(*model.change("--rotate-ca"))
     arguments = model.change(kind)
     faults = faults_of(arguments)
-    # There are up to a thousand errors, most of them in reads. BUDGET=10 tries them all.
+    # A case can have a thousand errors, most of them in reads.
     errors = [fault for fault in faults if ERROR in fault]
     chosen = random.sample(errors, min(len(errors), 100 * int(os.environ.get("BUDGET", "1"))))
     for fault in [fault for fault in faults if KILL in fault] + chosen:
