@@ -54,7 +54,7 @@ mkdir -p "$bin"
 # Without inlining, Go compiles in half the time; no benchmark uses those.
 build() {
 	case $1 in
-	versitygw | etcd36 | etcdutl3?) nice go build -gcflags='all=-l -dwarf=false' -gcflags=std= -ldflags=-w -o "$bin/.$1.$$" "$2" ;;
+	versitygw | etcd36 | etcdutl3? | kubectl | kube-*[a-z]) nice go build -gcflags='all=-l -dwarf=false' -gcflags=std= -ldflags=-w -o "$bin/.$1.$$" "$2" ;;
 	*) nice go build -o "$bin/.$1.$$" "$2" ;;
 	esac
 	mv "$bin/.$1.$$" "$bin/$1"
