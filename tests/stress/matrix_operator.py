@@ -23,7 +23,7 @@ from stress.matrix_site import (
     value,
 )
 
-CONFLICT = re.compile(r"(another|different|other|two) histor|restored from different data", re.IGNORECASE)
+CONFLICT = re.compile(r"(another|different|other|two) (cluster )?histor|restored from different data", re.IGNORECASE)
 DIFFERENCE = re.compile(r"data differs|data of .* differs")
 MOST_STEPS = 8
 
