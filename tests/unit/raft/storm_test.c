@@ -3,7 +3,6 @@
  * hold is checked at each step (tests/support/raft_fixture_check.c); afterwards, in peace, all must be well again.
  *
  * KEDGE_TEST_SEED: the first seed; KEDGE_TEST_SEEDS: how many. */
-/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "base/check.h"
 #include "base/random.h"
 #include "tests/support/raft_fixture.h"

@@ -1,4 +1,3 @@
-/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "base/error.h"
 #include "base/pb/pb.h"
 #include "kv/rpc.pb-c.h"

@@ -1,5 +1,4 @@
 /* Random histories against a dumb model: slow readers, compactions, cancellations, replaced stores. */
-/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/support/watch_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>

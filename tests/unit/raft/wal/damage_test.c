@@ -1,6 +1,5 @@
 /* Every single flipped bit and every cut of a small log of two segments: its records read unchanged, or its end is cut
  * off as a torn write, or it is refused with file and offset. What the format cannot show is counted by class. */
-/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "base/error.h"
 #include "raft/wal/wal.h"
 #include "tests/support/memory_fs.h"

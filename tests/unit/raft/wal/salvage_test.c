@@ -1,6 +1,5 @@
 /* Damages every byte, sector and segment of a small log. The log must open unchanged or be salvaged with its term, its
  * vote and a true suffix of its entries. Also crashes a rebase at every call. */
-/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "base/error.h"
 #include "raft/wal/wal_impl.h"
 #include "raft/wal/wal_salvage.h"

@@ -1,5 +1,4 @@
 /* What killed processes, power losses and failing calls leave of a log. */
-/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "base/error.h"
 #include "tests/support/wal_fixture.h"
 #include <errno.h>
