@@ -232,6 +232,9 @@ void version_leading(struct core *core)
 
 uint64_t version_deadline(const struct core *core)
 {
+    if (fence_is_new_cluster(core) || fence_holds_clients(core)) {
+        return UINT64_MAX; /* as in etcd, the leader first publishes its attributes */
+    }
     return core->leading && !core->version.asking && !core->version.own.in_flight ? core->version.due_ms : UINT64_MAX;
 }
 

@@ -384,6 +384,7 @@ bool join_quota_holds_promotion(const struct core *core);
 /* fence.c */
 void fence_init(struct core *core);
 void fence_slice(struct core *core);
+bool fence_is_new_cluster(const struct core *core);
 bool fence_caught_up(
     const struct core *core); /* this member is listed, and has applied the commit index that it started with */
 bool fence_holds_clients(const struct core *core);

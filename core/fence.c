@@ -78,6 +78,13 @@ bool fence_caught_up(const struct core *core)
     return core->applied >= core->fence.start_commit && kv_member(core->kv, core->config.member_id) != NULL;
 }
 
+/* No member has published anything, so there is no history ID yet that would keep the members of an older cluster away. */
+bool fence_is_new_cluster(const struct core *core)
+{
+    return core->fence.history == 0 && fence_caught_up(core) && kv_lineage(core->kv)->history == 0 &&
+           kv_has_never_served(core->kv);
+}
+
 static void filed(struct core_job *job)
 {
     struct core *core = job->owner;

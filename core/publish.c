@@ -82,8 +82,18 @@ static void published(struct core_request *request, int error, ProtobufCMessage 
     }
 }
 
+static void history_proposed(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    (void)response;
+    struct core_own *own = request->owner;
+    own->in_flight = false;
+    own->retry_ms = error == 0 ? 0 : own->retry_ms;
+}
+
+/* The first entry of a new cluster has no client URLs, and only settles the history. */
 static void publish(struct core *core)
 {
+    const bool is_first = fence_is_new_cluster(core);
     struct kv_lineage known = lineage_to_publish(core);
     known.forced_from = known.history == core_history(core) ? known.forced_from : 0;
     known.history = core_history(core);
@@ -91,8 +101,10 @@ static void publish(struct core *core)
     Kedgepb__Lineage lineage = kv_lineage_message(&known);
     Membershippb__Attributes attributes = MEMBERSHIPPB__ATTRIBUTES__INIT;
     attributes.name = (char *)core->config.name;
-    attributes.client_urls = (char **)core->config.client_urls;
-    attributes.n_client_urls = core->config.client_url_count;
+    if (!is_first) {
+        attributes.client_urls = (char **)core->config.client_urls;
+        attributes.n_client_urls = core->config.client_url_count;
+    }
     Membershippb__ClusterMemberAttrSetRequest request = MEMBERSHIPPB__CLUSTER_MEMBER_ATTR_SET_REQUEST__INIT;
     request.member_id = core->config.member_id;
     request.member_attributes = &attributes;
@@ -100,7 +112,17 @@ static void publish(struct core *core)
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     internal.cluster_member_attr_set = &request;
     FAILPOINT(beforePublishing);
-    own_propose(core, &core->publish.own, &internal, PROPOSE_OWN, published);
+    own_propose(core, &core->publish.own, &internal, PROPOSE_OWN, is_first ? history_proposed : published);
+}
+
+/* A member publishes its client URLs only when its files show that the bootstrap is over. If a peer knows them earlier, they
+ * come from an earlier data directory, which is how core/repair/repair_lost_log.c detects a second bootstrap. */
+static bool may_publish(const struct core *core)
+{
+    if (core->repair.log.founding || !fence_caught_up(core) || fence_holds_clients(core)) {
+        return false;
+    }
+    return !fence_is_new_cluster(core) || core->leader == core->config.member_id;
 }
 
 static bool needs_publishing(const struct core *core)
@@ -121,9 +143,7 @@ void publish_slice(struct core *core)
     if (core->stopping || core->leader == RAFT_NONE) {
         return;
     }
-    /* A founding member does not publish yet. If a peer knows its client URLs anyway, they come from an earlier data
-     * directory, which is how core/repair/repair_lost_log.c detects a second bootstrap. */
-    if (needs_publishing(core) && !core->repair.log.founding && fence_caught_up(core) && !core->publish.own.in_flight &&
+    if (needs_publishing(core) && may_publish(core) && !core->publish.own.in_flight &&
         core->now_ms >= core->publish.own.retry_ms) {
         publish(core);
     }

@@ -84,9 +84,10 @@ bool check_message(struct machine *from, struct machine *to, const struct raft_m
 {
     struct member *sender = member_of(from), *receiver = member_of(to);
     struct trial *t = sender->trial;
-    /* A member whose commit index is past the leader's log takes no entry, and responds with that index. */
-    const bool acknowledges =
-        message->type == RAFT_MSG_APPEND_RESPONSE && message->index <= core_raft_status(to->core).last_index;
+    /* A member whose commit index is past the leader's log takes no entry, and responds with that index. Index 0
+     * only tells a deposed leader of a later term. */
+    const bool acknowledges = message->type == RAFT_MSG_APPEND_RESPONSE && message->index > 0 &&
+                              message->index <= core_raft_status(to->core).last_index;
     const bool follows = !message->reject && (acknowledges || message->type == RAFT_MSG_VOTE_RESPONSE);
     const bool leads = message->type == RAFT_MSG_APPEND || message->type == RAFT_MSG_SNAPSHOT;
     if (leads && receiver->incarnation == INCARNATION_NONE) {

@@ -69,8 +69,13 @@ static void check_append(struct core *core, const struct raft_message *append)
 
 /* --- a second bootstrap ------------------------------------------------------------------------------------------- */
 
-/* A member publishes its client URLs only after it has stopped `founding` (publish.c). If a peer knows them earlier,
- * they are from a data directory that is gone. This also covers a second restore from the same snapshot. */
+/* A member publishes its client URLs only after its files show that the bootstrap is over (publish.c). If a peer knows them
+ * earlier, they are from a data directory that is gone. This also covers a second restore from the same snapshot. */
+static bool is_bootstrapping(const struct core *core)
+{
+    return core->repair.log.founding || (core->env->damaged != NULL && fence_is_new_cluster(core));
+}
+
 void repair_lost_log_init(struct core *core)
 {
     core->repair.log.founding = core->env->damaged != NULL;
@@ -82,6 +87,8 @@ void repair_lost_log_slice(struct core *core)
     struct repair_lost_log *log = &core->repair.log;
     if (log->founding && raft_term_at(core->raft, raft_status(core->raft).durable_index) != BOOTSTRAP_TERM) {
         log->founding = false;
+    }
+    if (log->asking && !is_bootstrapping(core)) {
         repair_lost_log_stop(core); /* a later response could already show the URLs that this run publishes */
     }
 }
@@ -110,11 +117,11 @@ static void members_answered(struct core_peer_call *call)
     bool started = false;
     int error = read_members(core, call, &started);
     log->asking = false;
-    if (started) {
+    if (started && is_bootstrapping(core)) {
         char reason[200];
         snprintf(reason, sizeof reason,
                  "this member has already been bootstrapped: member %" PRIx64
-                 " knows it as started, but its log has only the bootstrap entries",
+                 " knows it as started, but it has never served from this data directory",
                  call->to);
         repair_lost_log_report(core, CORE_DAMAGE_LOST_ENTRIES, reason);
         return;
@@ -148,15 +155,15 @@ static void ask_members(struct core *core, uint64_t id)
  * of its members still passes. A restored founder has data of its own, and stays in conflict for the operator to decide. */
 void repair_lost_log_refused(struct core *core, uint64_t id)
 {
-    if (core->repair.log.founding && core_lineage(core)->fingerprint == KV_FINGERPRINT_EMPTY &&
+    if (is_bootstrapping(core) && core_lineage(core)->fingerprint == KV_FINGERPRINT_EMPTY &&
         kv_member(core->kv, id) != NULL && !repair_peer_heard(core, id)->checked) {
         ask_members(core, id);
     }
 }
 
-/* Does the message ask for a vote or an acknowledgement, on behalf of a log that may be past the bootstrap? In an
+/* Does the message ask for or give a vote or an acknowledgement, on behalf of a log that may be past the bootstrap? In an
  * ordinary bootstrap it does not: the first leader campaigns with the bootstrap entries alone. */
-static bool implies_history(struct repair_peer *peer, const struct raft_message *message)
+static bool implies_history(const struct core *core, struct repair_peer *peer, const struct raft_message *message)
 {
     switch (message->type) {
     case RAFT_MSG_VOTE:
@@ -166,6 +173,12 @@ static bool implies_history(struct repair_peer *peer, const struct raft_message 
         return message->log_term > BOOTSTRAP_TERM;
     case RAFT_MSG_PRE_VOTE:
         return message->log_term > BOOTSTRAP_TERM;
+    case RAFT_MSG_PRE_VOTE_RESPONSE:
+    case RAFT_MSG_VOTE_RESPONSE:
+        return !message->reject && raft_term_at(core->raft, raft_last_index(core->raft)) > BOOTSTRAP_TERM &&
+               raft_status(core->raft).role != RAFT_LEADER && core->leader == RAFT_NONE;
+    case RAFT_MSG_APPEND_RESPONSE:
+        return !message->reject && message->index > raft_last_index(core->raft);
     case RAFT_MSG_APPEND:
     case RAFT_MSG_HEARTBEAT:
     case RAFT_MSG_SNAPSHOT:
@@ -174,22 +187,6 @@ static bool implies_history(struct repair_peer *peer, const struct raft_message 
     default:
         return false;
     }
-}
-
-/* A first leader has no history ID until its first commit, so the fence does not keep older members away yet. */
-static bool leads_new_cluster(const struct core *core)
-{
-    size_t count;
-    if (core_history(core) != 0 || core->leader != core->config.member_id) {
-        return false;
-    }
-    const struct kv_member *members = kv_members(core->kv, &count);
-    for (size_t i = 0; i < count; i++) {
-        if (members[i].client_url_count > 0) {
-            return false;
-        }
-    }
-    return true;
 }
 
 static bool publishes_history(const struct raft_message *proposal)
@@ -230,14 +227,15 @@ bool repair_lost_log_admits(struct core *core, const struct raft_message *messag
     } else if (message->type == RAFT_MSG_APPEND) {
         check_append(core, message);
     }
-    if (log->lost || (leads_new_cluster(core) && comes_from_older_history(core, message))) {
+    if (log->lost) {
         return false;
     }
-    if (log->founding && !peer->checked && implies_history(peer, message)) {
+    if (is_bootstrapping(core) && !peer->checked && implies_history(core, peer, message)) {
         ask_members(core, message->from); /* drop the message for now; the peer sends it again */
         return false;
     }
-    return true;
+    const bool leads_new_cluster = core->leader == core->config.member_id && fence_is_new_cluster(core);
+    return !leads_new_cluster || !comes_from_older_history(core, message);
 }
 
 void repair_lost_log_stop(struct core *core)

@@ -131,7 +131,7 @@ static void adopt(struct kv *kv, struct kv_lineage lineage)
     store(kv);
 }
 
-static bool has_never_served(const struct kv *kv)
+bool kv_has_never_served(const struct kv *kv)
 {
     for (size_t i = 0; i < kv->members.count; i++) {
         if (kv->members.items[i].client_url_count > 0) {
@@ -144,7 +144,7 @@ static bool has_never_served(const struct kv *kv)
 /* Starts the first lineage. The proposer may have lagged, so the origin is derived from the state at this entry. */
 static void start_first(struct kv *kv, struct kv_lineage first)
 {
-    bool is_new = has_never_served(kv);
+    bool is_new = kv_has_never_served(kv);
     if (first.origin == KV_LINEAGE_UPGRADE && is_new) {
         bool empty = kv->revision == 1; /* otherwise etcdutl or an older release restored it */
         first.origin = empty ? KV_LINEAGE_BOOTSTRAP : KV_LINEAGE_RESTORE;
@@ -228,7 +228,7 @@ void lineage_apply(struct kv *kv, const Kedgepb__Lineage *message, uint64_t memb
 {
     if (message->index == 0 && message->origin == KV_LINEAGE_FORCE_NEW) {
         inherited_alarms_take(kv, member_id);
-    } else if (kv->lineage.index == 0 && has_never_served(kv)) {
+    } else if (kv->lineage.index == 0 && kv_has_never_served(kv)) {
         inherited_alarms_take(kv, kv->alarm_source);
     }
     apply_lineage(kv, from_message(message), index);

@@ -56,6 +56,8 @@ const struct kv_lineage *kv_lineage(const struct kv *kv);
 bool kv_lineage_disputed(const struct kv *kv);
 /* True if some member may not know the history, and no member has published it since. */
 bool kv_history_wanted(const struct kv *kv);
+/* Whether no member has published client URLs. */
+bool kv_has_never_served(const struct kv *kv);
 /* The history ID that a member should use, given this database and the ID `known` that it has so far (0 = none). The
  * database counts only if it lists the member. It replaces a known history only with one that was forced from it. */
 uint64_t kv_history_of(const struct kv *kv, uint64_t known, uint64_t member_id);

@@ -37,6 +37,7 @@ static void open_cluster(size_t count)
         c.beds[i].config.snapshot_count = 10;
         c.beds[i].forgets_log = true;
     }
+    c.snapshots_arrive = true;
     cluster_fixture_open(&c, count);
 }
 
@@ -128,7 +129,6 @@ static void test_the_database_restores_a_lost_file(void **state)
 static void test_a_member_that_catches_up_from_a_snapshot_learns_the_history(void **state)
 {
     (void)state;
-    c.snapshots_arrive = true;
     open_cluster(3);
     cluster_fixture_isolate(&c, 2, true);
     size_t leader = cluster_fixture_elect(&c, CLUSTER_FIXTURE_NONE);

@@ -69,6 +69,56 @@ static void test_a_founder_that_lost_its_disk_during_an_outage_elects_nobody(voi
     assert_int_not_equal(core_raft_status(c.beds[behind].core).role, RAFT_LEADER);
 }
 
+/* The bootstrap has three entries, and the first leader's empty entry is the fourth. */
+static bool follows_the_first_election(const struct raft_message *message)
+{
+    return message->type == RAFT_MSG_APPEND && message->index + message->entry_count > 4;
+}
+
+/* Their logs are past the bootstrap entries, but no history ID keeps the survivor away yet. */
+static void test_founders_that_lost_their_disks_stop_even_after_their_first_election(void **state)
+{
+    (void)state;
+    const size_t first = start(3, REPAIR), second = (first + 1) % 3, survivor = (first + 2) % 3;
+    cluster_fixture_advance(&c, 500);
+    c.drop = follows_the_first_election;
+    lose_disk(first);
+    cluster_fixture_isolate(&c, survivor, true);
+    lose_disk(second);
+    cluster_fixture_isolate(&c, survivor, true);
+    cluster_fixture_advance(&c, 5000);
+    assert_true(core_raft_status(c.beds[first].core).last_index >= 4);
+    assert_true(core_raft_status(c.beds[second].core).last_index >= 4);
+    restart(first);
+    restart(second);
+    cluster_fixture_isolate(&c, survivor, false);
+    cluster_fixture_advance(&c, 10000);
+    assert_int_equal(reported[first].damage[CORE_DAMAGE_LOST_ENTRIES], 1);
+    assert_int_equal(reported[second].damage[CORE_DAMAGE_LOST_ENTRIES], 1);
+    assert_int_equal(cluster_fixture_leader(&c), CLUSTER_FIXTURE_NONE);
+}
+
+/* A member that published its client URLs too early would take its next start for a second bootstrap. */
+static void test_a_crash_at_any_moment_of_a_bootstrap_is_no_second_bootstrap(void **state)
+{
+    for (unsigned moment = 0; moment < 3 * 40; moment++) {
+        const size_t victim = moment % 3;
+        if (moment > 0) {
+            finish(state);
+        }
+        begin(3, REPAIR);
+        c.sync_ms[victim] = 5;
+        while (cluster_fixture_leader(&c) == CLUSTER_FIXTURE_NONE) {
+            cluster_fixture_advance(&c, 1);
+        }
+        cluster_fixture_advance(&c, 1 + moment / 3);
+        c.syncing[victim].jobs = 0;
+        restart(victim);
+        cluster_fixture_ready(&c);
+        assert_int_equal(reported[victim].damage[CORE_DAMAGE_LOST_ENTRIES], 0);
+    }
+}
+
 static void test_an_ordinary_bootstrap_asks_nobody(void **state)
 {
     (void)state;
@@ -390,6 +440,8 @@ int main(void)
         cmocka_unit_test_teardown(test_lost_entries_are_also_reported_without_repair, finish),
         cmocka_unit_test_teardown(test_a_leader_that_contradicts_a_committed_entry_is_not_followed, finish),
         cmocka_unit_test_teardown(test_a_founder_that_lost_its_disk_during_an_outage_elects_nobody, finish),
+        cmocka_unit_test_teardown(test_founders_that_lost_their_disks_stop_even_after_their_first_election, finish),
+        cmocka_unit_test_teardown(test_a_crash_at_any_moment_of_a_bootstrap_is_no_second_bootstrap, finish),
         cmocka_unit_test_teardown(test_an_ordinary_bootstrap_asks_nobody, finish),
         cmocka_unit_test_teardown(test_a_founder_that_starts_late_joins_after_one_question, finish),
         cmocka_unit_test_teardown(test_a_founder_is_not_known_as_started_before_its_log_shows_it, finish),
