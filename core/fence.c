@@ -78,11 +78,13 @@ bool fence_caught_up(const struct core *core)
     return core->applied >= core->fence.start_commit && kv_member(core->kv, core->config.member_id) != NULL;
 }
 
-/* No member has published anything, so there is no history ID yet that would keep the members of an older cluster away. */
+/* No member has published anything, so there is no history ID yet that would keep the members of an older cluster away. A
+ * database from etcd 3.5 may lack the client URLs too, but it has a cluster version. */
 bool fence_is_new_cluster(const struct core *core)
 {
-    return core->fence.history == 0 && fence_caught_up(core) && kv_lineage(core->kv)->history == 0 &&
-           kv_has_never_served(core->kv);
+    const struct kv_lineage *lineage = kv_lineage(core->kv);
+    return core->fence.history == 0 && lineage->id == 0 && fence_caught_up(core) && kv_has_never_served(core->kv) &&
+           (kv_cluster_version(core->kv) == NULL || lineage->origin == KV_LINEAGE_RESTORE);
 }
 
 static void filed(struct core_job *job)

@@ -391,6 +391,7 @@ struct publish {
     void (*on_ready)(void *arg);
     void *on_ready_arg;
     uint64_t version_check_ms;
+    uint64_t bootstrap_end;    /* the index at which this run saw the cluster stop being new */
     struct kv_lineage lineage; /* kept here because a Raft snapshot replaces the backend with one that has none */
     uint64_t diverged;         /* the lineage that this member asks the cluster to leave; 0 = none */
     uint64_t proposed_id, published_id; /* the lineage in the entry in flight, and in the last applied one */

@@ -119,10 +119,23 @@ static void publish(struct core *core)
  * come from an earlier data directory, which is how core/repair/repair_lost_log.c detects a second bootstrap. */
 static bool may_publish(const struct core *core)
 {
-    if (core->repair.log.founding || !fence_caught_up(core) || fence_holds_clients(core)) {
+    if (core->repair.log.founding || !fence_caught_up(core)) {
         return false;
     }
-    return !fence_is_new_cluster(core) || core->leader == core->config.member_id;
+    if (fence_is_new_cluster(core)) {
+        return core->leader == core->config.member_id;
+    }
+    return core->fence.filed != 0 || kv_stats(core->kv).stored_index >= core->publish.bootstrap_end;
+}
+
+/* Without a history file, only the database shows that. An etcd leader settles no history. */
+static void note_bootstrap_end(struct core *core)
+{
+    if (fence_is_new_cluster(core)) {
+        core->publish.bootstrap_end = UINT64_MAX;
+    } else if (core->publish.bootstrap_end == UINT64_MAX) {
+        core->publish.bootstrap_end = core->applied;
+    }
 }
 
 static bool needs_publishing(const struct core *core)
@@ -140,6 +153,7 @@ void publish_slice(struct core *core)
     if (core->publish.lineage.id != core_lineage(core)->id) {
         core->publish.lineage = *core_lineage(core);
     }
+    note_bootstrap_end(core);
     if (core->stopping || core->leader == RAFT_NONE) {
         return;
     }

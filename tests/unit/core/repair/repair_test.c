@@ -2,6 +2,8 @@
 /* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/unit/core/repair/repair_cluster.h"
 
+#include "tests/support/memory_fs.h"
+
 /* --- lost entries ------------------------------------------------------------------------------------------------- */
 
 static void test_a_member_that_lost_entries_reports_it_once_and_never_answers(void **state)
@@ -117,6 +119,32 @@ static void test_a_crash_at_any_moment_of_a_bootstrap_is_no_second_bootstrap(voi
         cluster_fixture_ready(&c);
         assert_int_equal(reported[victim].damage[CORE_DAMAGE_LOST_ENTRIES], 0);
     }
+}
+
+/* Most releases of etcd 3.5 store no client URLs in the database. */
+static void test_a_database_without_client_urls_is_no_second_bootstrap(void **state)
+{
+    (void)state;
+    const size_t migrated = (start(3, REPAIR) + 1) % 3;
+    struct core_fixture *bed = &c.beds[migrated];
+    cluster_fixture_advance(&c, 20000);
+    struct backend_op row = {.kind = BACKEND_DELETE, .table = BACKEND_KEDGE, .key = bytes_str("lineage")};
+    assert_int_equal(backend_commit(bed->backend, &(struct backend_batch){.ops = &row, .count = 1}), 0);
+    for (uint64_t id = 1; id <= 3; id++) {
+        struct kv_member member = *kv_member(bed->kv, id);
+        struct buffer json = {0};
+        member.client_url_count = 0;
+        members_json_write(&json, &member);
+        row = (struct backend_op){BACKEND_PUT, BACKEND_MEMBERS, bytes_of(&"0123"[id], 1), buffer_bytes(&json)};
+        assert_int_equal(backend_commit(bed->backend, &(struct backend_batch){.ops = &row, .count = 1}), 0);
+        buffer_free(&json);
+    }
+    assert_int_equal(history_file_write(memory_fs_vtable(bed->disk), "wal", 0), 0);
+    restart(migrated);
+    assert_true(kv_has_never_served(bed->kv));
+    cluster_fixture_advance(&c, 2000);
+    assert_int_equal(reported[migrated].damage[CORE_DAMAGE_LOST_ENTRIES], 0);
+    assert_true(core_ready(bed->core));
 }
 
 static void test_an_ordinary_bootstrap_asks_nobody(void **state)
@@ -442,6 +470,7 @@ int main(void)
         cmocka_unit_test_teardown(test_a_founder_that_lost_its_disk_during_an_outage_elects_nobody, finish),
         cmocka_unit_test_teardown(test_founders_that_lost_their_disks_stop_even_after_their_first_election, finish),
         cmocka_unit_test_teardown(test_a_crash_at_any_moment_of_a_bootstrap_is_no_second_bootstrap, finish),
+        cmocka_unit_test_teardown(test_a_database_without_client_urls_is_no_second_bootstrap, finish),
         cmocka_unit_test_teardown(test_an_ordinary_bootstrap_asks_nobody, finish),
         cmocka_unit_test_teardown(test_a_founder_that_starts_late_joins_after_one_question, finish),
         cmocka_unit_test_teardown(test_a_founder_is_not_known_as_started_before_its_log_shows_it, finish),
