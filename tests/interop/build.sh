@@ -47,6 +47,7 @@ PATH=$PATH:/usr/local/go/bin
 export PATH
 # Only kubernetes138 may fetch another toolchain than the installed one.
 export GOTOOLCHAIN=local CGO_ENABLED=0 GOFLAGS="-mod=readonly -trimpath -buildvcs=false -p=2"
+export GOGC=400 # saves the compiler CPU time
 mkdir -p "$bin"
 
 # build NAME PACKAGE: compiles beside the target and renames, so that a

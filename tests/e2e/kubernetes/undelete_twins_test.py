@@ -68,10 +68,12 @@ class Twins(Site):
             templates = Path(self.folder, "chart/templates")
             templates.mkdir(parents=True, exist_ok=True)
             (templates.parent / "Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0}")
-            (templates / "all.yaml").write_text("\n---\n".join(map(json.dumps, manifest(namespace, version))))
+            # kubectl 1.34 reads a file as JSON if it starts with a brace.
+            (templates / "all.yaml").write_text("".join(f"---\n{json.dumps(one)}\n" for one in manifest(namespace, version)))
             output = self.shell(f"{command.replace('NS', namespace)} 2>&1 && echo worked || echo failed").stdout
             results.append((output.split()[-1], sorted(re.findall(r'conflicts? with "[^"]*"', output))))
-        check_equal(f"{command}: {output}", results[1], results[0])
+        print(f"{command}: {output}")
+        check_equal(command, results[1], results[0])
         return results[0][0]
 
     def check_equal_twins(self, when):
