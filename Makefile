@@ -3,7 +3,7 @@
 # Everything is built out of tree under build/. A sanitizer build has a folder of its own, so that switching back and
 # forth rebuilds nothing: make SANITIZE=address,undefined unit.
 
-.SUFFIXES: # make would search its built-in rules for every header, which takes longer than all else
+.SUFFIXES: # searching the built-in rules is slow
 ifeq ($(origin CC),default)
 CC := gcc
 endif

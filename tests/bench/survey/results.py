@@ -45,17 +45,17 @@ class Row:
     def worst(self) -> float:
         return max(self.ratio(size, field) or 0 for size in SIZES for field in (TIME, CPU))
 
-    def misses(self) -> Iterator[str]:
+    def misses(self, share: float = 1) -> Iterator[str]:
         for size in SIZES:
             for field, label in ((TIME, "time"), (CPU, "CPU")):
                 ratio, limit = self.ratio(size, field), LIMITS.get((self.name, field), 1.0)
-                if ratio is None or ratio <= limit:
+                if ratio is None or ratio <= limit * share:
                     continue
                 # Both stores wait for the same disk and network, so a time counts only if it is outside the spread of the rounds.
                 overlaps = min(self.values("kedge", size, field)) <= limit * max(self.values("etcd", size, field))
-                if field == CPU or not overlaps or ratio > limit * MAX_SPREAD:
+                if field == CPU or share < 1 or not overlaps or ratio > limit * MAX_SPREAD:
                     yield f"{self.name}: {label} at {size} is {ratio:.2f} of etcd's, and the limit is {limit:g}"
-        if (growth := self.growth() or 0) > (limit := GROWTH_LIMITS.get(self.name, MAX_GROWTH)):
+        if (growth := self.growth() or 0) > share * (limit := GROWTH_LIMITS.get(self.name, MAX_GROWTH)):
             yield f"{self.name}: CPU at 10N is {growth:.1f} times that at N, and the limit is {limit}"
 
     def line(self) -> str:

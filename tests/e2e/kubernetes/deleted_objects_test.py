@@ -107,7 +107,7 @@ def test_deleted_objects_come_back_whole(folder):
     gone = time.time()
     wait("the archive has the deletion", lambda: metric(site.member, "kedge_backup_log_timestamp_seconds") >= gone)
     commands = re.sub(r"--from \S+ --identity \S+", f"--from {site.backups} --at {moment}", FROM_BACKUP) + RUN
-    warnings = site.shell(commands.replace("shop", "depot")).stderr
+    warnings = site.shell(commands.replace(" shop ", " depot ")).stderr
     print(warnings)
     check_equal("the warnings", sorted(re.findall(r"^Warning: /registry/\S+/(\S+)", warnings, re.MULTILINE)), ["pg", "token", "unfinished"])
     site.shell(re.search(r"^  (kubectl patch jobs.*)", warnings, re.MULTILINE)[1])
