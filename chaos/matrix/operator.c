@@ -302,8 +302,10 @@ static bool correct_flags(struct round *r, struct member *m)
     }
     if (m->machine.verdict.decision.reason != START_BAD_FLAGS) {
         const unsigned slots = r->home != NULL && listed_at(r->home, m) != NULL ? listed_slots(r->home) : 0;
-        return m->machine.verdict.decision.reason == START_NO_CLUSTER && (slots & ~m->machine.flags.initial) != 0 &&
-               take_cluster_flags(m, slots);
+        const enum start_reason reason = m->machine.verdict.decision.reason;
+        const bool finds_no_peer =
+            reason == START_NO_CLUSTER || reason == START_NEEDS_NEW_ID || reason == START_NO_QUORUM;
+        return finds_no_peer && (slots & ~m->machine.flags.initial) != 0 && take_cluster_flags(m, slots);
     }
     if ((m->machine.verdict.listed >> m->machine.slot & 1) != 0) {
         return take_cluster_flags(m, m->machine.verdict.listed);

@@ -164,6 +164,12 @@ static enum start_reason obstacle_to_replacement(const struct start_facts *f)
     return survey->failure == NULL && self == NULL && !asked_before ? START_NOT_A_MEMBER : START_NO_REASON;
 }
 
+/* Without its database, a member may know only the peers in its flags, which may all have been replaced since. */
+static unsigned advice_on_flags(const struct start_facts *f)
+{
+    return f->survey.failure != NULL && f->files.has_peers && !f->files.backend_intact ? ADVICE_CORRECT : 0;
+}
+
 static struct start_decision get_new_id(const struct start_facts *f)
 {
     if (f->survey.awaited) {
@@ -174,10 +180,10 @@ static struct start_decision get_new_id(const struct start_facts *f)
     }
     const enum start_reason obstacle = obstacle_to_replacement(f);
     if (obstacle != START_NO_REASON) {
-        return refuse(obstacle, recovery_advice(f));
+        return refuse(obstacle, recovery_advice(f) | (obstacle == START_NEEDS_NEW_ID ? advice_on_flags(f) : 0));
     }
     if (!f->survey.quorum) {
-        return wait_for(START_NO_QUORUM, waiting_advice(f));
+        return wait_for(START_NO_QUORUM, waiting_advice(f) | advice_on_flags(f));
     }
     if (!f->files.may_repair) {
         return refuse(START_RATE_LIMIT, ADVICE_LIFT_LIMIT);

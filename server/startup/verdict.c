@@ -307,6 +307,10 @@ static const char *step_text(struct member *member, const struct start *start, e
     struct arena *arena = &member->arena;
     switch (step) {
     case ADVICE_CORRECT:
+        if (start->decision.reason == START_NEEDS_NEW_ID || start->decision.reason == START_NO_QUORUM) {
+            return "if the cluster runs on other hosts now, set --initial-cluster to the names and peer URLs in "
+                   "`kedgectl member list`";
+        }
         return NULL; /* first_check gives this advice */
     case ADVICE_LIFT_LIMIT:
         return arena_printf(arena,
