@@ -218,6 +218,9 @@ static int request_replacement(struct start *start, const struct survey_asker *a
                                     twin));
     }
     struct survey survey = survey_as(start, asker, &(struct replies){0});
+    if (survey.quorum && survey.self == NULL && !survey.removed) { /* a restore has left it out since it first asked */
+        return no_help(start, START_HELP_NEVER, start_reason_text(START_NOT_A_MEMBER));
+    }
     for (size_t i = 0; i < survey.peer_count; i++) {
         const struct survey_peer *peer = &survey.peers[i];
         if (peer->heard && !survey.removed) {

@@ -299,7 +299,10 @@ static void note_survivor(const struct takeover_site *site, const struct kv_memb
         s->later = takeover_write_ms(&reply->party) > site->write_ms ? member : s->later;
         return;
     }
-    s->available += !member->learner;
+    /* A host that has lost its disk and bootstrapped again has no history ID yet, and may have another member ID. */
+    const bool is_stranger =
+        reply->has_status && reply->status.history == 0 && member->id != 0 && reply->status.member_id != member->id;
+    s->available += !member->learner && !is_stranger;
     if (!reply->has_status || reply->status.last.index == 0) {
         s->unknown = member;
     } else if (is_further(reply->status.last, s->best)) {
