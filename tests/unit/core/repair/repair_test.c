@@ -108,7 +108,7 @@ static void test_a_crash_at_any_moment_of_a_bootstrap_is_no_second_bootstrap(voi
         if (moment > 0) {
             finish(state);
         }
-        begin(3, REPAIR);
+        begin(3, (struct core_config){.self_heal = SELF_HEAL_REPAIR, .snapshot_count = 1000}); /* small segments */
         c.sync_ms[victim] = 5;
         while (cluster_fixture_leader(&c) == CLUSTER_FIXTURE_NONE) {
             cluster_fixture_advance(&c, 1);
