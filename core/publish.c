@@ -63,16 +63,23 @@ static struct kv_lineage lineage_to_publish(const struct core *core)
 
 /* --- publishing --------------------------------------------------------------------------------------------------- */
 
-static void published(struct core_request *request, int error, ProtobufCMessage *response)
+static void proposal_ended(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
     struct core_own *own = request->owner;
-    struct core *core = own->core;
     own->in_flight = false;
+    if (error == 0) {
+        own->retry_ms = 0;
+    }
+}
+
+static void published(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    proposal_ended(request, error, response);
     if (error != 0) {
         return;
     }
-    own->retry_ms = 0;
+    struct core *core = ((struct core_own *)request->owner)->core;
     core->publish.published_id = core->publish.proposed_id;
     if (!core->publish.done) {
         core->publish.done = true;
@@ -80,14 +87,6 @@ static void published(struct core_request *request, int error, ProtobufCMessage 
         alarm_started(core);
         repair_hash_published(core);
     }
-}
-
-static void history_proposed(struct core_request *request, int error, ProtobufCMessage *response)
-{
-    (void)response;
-    struct core_own *own = request->owner;
-    own->in_flight = false;
-    own->retry_ms = error == 0 ? 0 : own->retry_ms;
 }
 
 /* The first entry of a new cluster has no client URLs, and only settles the history. */
@@ -112,7 +111,7 @@ static void publish(struct core *core)
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     internal.cluster_member_attr_set = &request;
     FAILPOINT(beforePublishing);
-    own_propose(core, &core->publish.own, &internal, PROPOSE_OWN, is_first ? history_proposed : published);
+    own_propose(core, &core->publish.own, &internal, PROPOSE_OWN, is_first ? proposal_ended : published);
 }
 
 /* A member publishes its client URLs only when its files show that the bootstrap is over. If a peer knows them earlier, they

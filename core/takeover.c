@@ -107,6 +107,23 @@ bool takeover_has_own_writes(const struct takeover_party *member, const struct t
     return standing(member)->source != 0 && peer->description->origin != KV_LINEAGE_FORCE_NEW;
 }
 
+bool takeover_learner_drops_writes(const struct takeover_facts *f)
+{
+    bool is_dated = false, is_undated = false;
+    for (const struct takeover_party *peer = f->peers; peer < f->peers + f->peer_count; peer++) {
+        if (takeover_place(peer->description, f->own.description) != KEDGEPB__STANDING__PLACE__ADDED) {
+            continue;
+        }
+        if (takeover_has_own_writes(&f->own, peer)) {
+            return true;
+        }
+        is_dated |= takeover_command_ms(peer) != 0;
+        is_undated |= standing(peer)->recovered && peer->description->id != f->own.description->id;
+    }
+    /* Members that were added after a recovery do not know its time, so they cannot show that it has these writes. */
+    return is_undated && !is_dated && !standing(&f->own)->empty;
+}
+
 bool takeover_has_no_learner(const Kedgepb__History *peer, const Kedgepb__History *member)
 {
     return peer->id != member->id && peer->standing->has_quorum && !peer->standing->list_may_lag &&

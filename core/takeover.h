@@ -117,6 +117,8 @@ bool takeover_dismisses(const Kedgepb__History *recovery, const Kedgepb__History
 /* Whether a restore on either side may have left the member with writes that the peer's cluster lacks, and that no
  * command has dropped. */
 bool takeover_has_own_writes(const struct takeover_party *member, const struct takeover_party *peer);
+/* Whether the member may lose such writes if it joins as the learner that a peer lists for it. */
+bool takeover_learner_drops_writes(const struct takeover_facts *facts);
 /* Whether the peer proves that its cluster has no learner for the member yet. A follower's list may be outdated. */
 bool takeover_has_no_learner(const Kedgepb__History *peer, const Kedgepb__History *member);
 /* The earliest time at which the party's command can have run; 0 = unknown. */

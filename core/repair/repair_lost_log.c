@@ -161,6 +161,12 @@ void repair_lost_log_refused(struct core *core, uint64_t id)
     }
 }
 
+static bool acknowledges_beyond_log(const struct core *core, const struct raft_message *message)
+{
+    return message->type == RAFT_MSG_APPEND_RESPONSE && !message->reject &&
+           message->index > raft_last_index(core->raft);
+}
+
 /* Does the message ask for or give a vote or an acknowledgement, on behalf of a log that may be past the bootstrap? In an
  * ordinary bootstrap it does not: the first leader campaigns with the bootstrap entries alone. */
 static bool implies_history(const struct core *core, struct repair_peer *peer, const struct raft_message *message)
@@ -178,7 +184,7 @@ static bool implies_history(const struct core *core, struct repair_peer *peer, c
         return !message->reject && raft_term_at(core->raft, raft_last_index(core->raft)) > BOOTSTRAP_TERM &&
                raft_status(core->raft).role != RAFT_LEADER && core->leader == RAFT_NONE;
     case RAFT_MSG_APPEND_RESPONSE:
-        return !message->reject && message->index > raft_last_index(core->raft);
+        return acknowledges_beyond_log(core, message);
     case RAFT_MSG_APPEND:
     case RAFT_MSG_HEARTBEAT:
     case RAFT_MSG_SNAPSHOT:
@@ -212,8 +218,7 @@ static bool comes_from_older_history(const struct core *core, const struct raft_
     if (message->type == RAFT_MSG_PROPOSE) {
         return publishes_history(message);
     }
-    return message->type == RAFT_MSG_APPEND_RESPONSE && !message->reject &&
-           message->index > raft_last_index(core->raft);
+    return acknowledges_beyond_log(core, message);
 }
 
 /* --- messages ----------------------------------------------------------------------------------------------------- */

@@ -258,8 +258,7 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
                                    .overtaken = marks_say(facts->files.marks, MEMBER_WAS_OVERTAKEN),
                                    .peers = peers};
     start->survey_events = 0;
-    facts->own_writes = false;
-    bool has_learner = false, is_dated = false, is_undated = false;
+    bool has_learner = false;
     for (const struct survey_reply *reply = replies; reply < replies + count; reply++) {
         if (reply->failure == NULL && reply->member_count > 0) {
             sources[known.peer_count] = reply;
@@ -270,17 +269,10 @@ const struct survey_reply *start_evaluate_takeover(struct start *start, const st
             peer->is_removed = start->kv != NULL && kv_member_removed(start->kv, id);
             peer->removes = reply->status.removed && reply->cluster_id == facts->files.self.cluster_id;
             start->survey_events |= events_for(start, &known.own, peer, reply);
-            const bool is_added =
-                takeover_place(peer->description, known.own.description) == KEDGEPB__STANDING__PLACE__ADDED;
-            has_learner |= is_added;
-            facts->own_writes |= is_added && takeover_has_own_writes(&known.own, peer);
-            is_dated |= is_added && takeover_command_ms(peer) != 0;
-            is_undated |= is_added && peer->description->standing->recovered &&
-                          peer->description->id != known.own.description->id;
+            has_learner |= takeover_place(peer->description, known.own.description) == KEDGEPB__STANDING__PLACE__ADDED;
         }
     }
-    /* Members that were added after a recovery do not know its time, so they cannot show that it has this member's writes. */
-    facts->own_writes |= is_undated && !is_dated && !known.own.description->standing->empty;
+    facts->own_writes = takeover_learner_drops_writes(&known);
     if (has_learner) { /* a third history that has none says nothing about its age */
         start->survey_events &= ~(unsigned)ON_WARNING;
     }
