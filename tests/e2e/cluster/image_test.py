@@ -88,9 +88,9 @@ def test_a_kill_at_any_moment_of_an_install_leaves_a_member_that_starts(cluster)
     for _ in range(ROUNDS):
         late.kill()
         write(cluster)
-        log = Log(cluster.leader())
+        log = Log(late)  # the leader limits how often it logs a transfer
         late.begin()
-        log.wait_for("sending database snapshot", 60)
+        log.wait_for("receiving database snapshot", 60)
         time.sleep(random.uniform(0, 0.2))
         late.kill()
         late.start()
