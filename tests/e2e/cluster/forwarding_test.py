@@ -125,9 +125,10 @@ def test_large_responses_are_not_held_in_memory():
 
 
 @pytest.mark.slow("moves hundreds of megabytes")
+@pytest.mark.timed  # all lists must begin within the 30 s after which the member closes the first
 def test_lists_that_nobody_reads_have_a_memory_limit(cluster, stack):
     leader, member = cluster.leader(), cluster.followers()[0]
-    for number in range(20):
+    for number in range(4):
         put(leader, b"/%d" % number, bytes(1000000))
 
     def begin_list():
