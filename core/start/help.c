@@ -20,17 +20,6 @@ static void ask_urls(struct start *start, const struct survey_asker *asker, stru
     }
 }
 
-/* A member that has asked to be replaced may be in no list now, and without data it knows no cluster ID. It still has to
- * find out whether the cluster has a quorum. */
-static bool is_worth_following(const struct start *start, const struct survey_asker *asker,
-                               const struct survey_reply *reply)
-{
-    if (asker->cluster_id == 0 && marks_say(start->facts.files.marks, MEMBER_ASKED)) {
-        return reply->failure == NULL;
-    }
-    return survey_follows(&start->settings, asker, reply);
-}
-
 /* Asks the URLs from index `asked` on, and then those that their replies name. Returns the total number of replies. */
 static size_t ask_all(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t asked)
 {
@@ -41,7 +30,7 @@ static size_t ask_all(struct start *start, const struct survey_asker *asker, str
         }
         ask_urls(start, asker, &replies[first], asked - first);
         for (const struct survey_reply *reply = &replies[first]; reply < &replies[asked]; reply++) {
-            if (is_worth_following(start, asker, reply)) {
+            if (survey_follows(&start->settings, asker, reply)) {
                 peer_urls_add_members(&start->urls, reply->members, reply->member_count);
             }
         }
@@ -79,6 +68,7 @@ void start_survey(struct start *start)
                                  .cluster_id = any_cluster ? 0 : files->self.cluster_id,
                                  .history = files->history,
                                  .empty = empty,
+                                 .asked = marks_say(files->marks, MEMBER_ASKED),
                                  .restored_address = restored ? files->takeover.address : 0,
                                  .restored_writes = restored && files->takeover.write_ms != files->takeover.command_ms};
     start_collect_urls(start);

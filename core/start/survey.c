@@ -63,13 +63,22 @@ static bool is_superseded(const struct start_settings *settings, const struct su
     return has_first_members && !same_token;
 }
 
+static bool lists_own_url(const struct start_settings *settings, const struct survey_reply *reply)
+{
+    return reply->failure == NULL &&
+           survey_find(reply->members, reply->member_count, 0, &settings->self.peer_urls) != NULL;
+}
+
 bool survey_follows(const struct start_settings *settings, const struct survey_asker *asker,
                     const struct survey_reply *reply)
 {
-    if (reply->failure != NULL || asker->cluster_id != 0) {
-        return reply->failure == NULL && reply->cluster_id == asker->cluster_id;
+    if (reply->failure != NULL) {
+        return false;
     }
-    return survey_find(reply->members, reply->member_count, 0, &settings->self.peer_urls) != NULL;
+    if (asker->cluster_id != 0) {
+        return reply->cluster_id == asker->cluster_id;
+    }
+    return asker->asked || lists_own_url(settings, reply);
 }
 
 /* Marks replies from unjoined members and superseded clusters as failed. Returns such a cluster's ID, or 0. */
@@ -105,7 +114,7 @@ static uint64_t choose_cluster(const struct combining *c)
         return c->asker->cluster_id;
     }
     for (const struct survey_reply *reply = c->replies; reply < c->replies + c->count; reply++) {
-        if (survey_follows(c->settings, c->asker, reply)) {
+        if (lists_own_url(c->settings, reply)) {
             if (expects_self(c, reply)) {
                 return reply->cluster_id;
             }
@@ -124,7 +133,7 @@ static bool drop_other_clusters(struct combining *c)
     bool listed = false;
     for (struct survey_reply *reply = c->replies; reply < c->replies + c->count; reply++) {
         if (reply->failure == NULL && reply->cluster_id != id) {
-            listed |= survey_find(reply->members, reply->member_count, 0, &c->settings->self.peer_urls) != NULL;
+            listed |= lists_own_url(c->settings, reply);
             reply->failure =
                 arena_printf(c->arena, "it belongs to cluster %" PRIx64 ", not %" PRIx64, reply->cluster_id, id);
         }

@@ -27,6 +27,7 @@ struct survey_reply {
 struct survey_asker {
     uint64_t member_id, cluster_id, history;
     bool empty;                /* it has no data */
+    bool asked;                /* it has asked to be replaced, so its cluster may no longer list it */
     uint64_t joins;            /* the history of a restore that it has decided to join */
     uint64_t restored_address; /* its takeover_address, if it is the only member of a restore so far */
     bool restored_writes;      /* it has accepted writes since that restore */
@@ -73,7 +74,7 @@ struct survey {
     size_t peer_count;
 };
 
-/* Whether the reply is from the asker's cluster, so that the URLs in it are worth asking. */
+/* Whether the reply may be from the asker's cluster, so that the URLs in it are worth asking. */
 bool survey_follows(const struct start_settings *settings, const struct survey_asker *asker,
                     const struct survey_reply *reply);
 

@@ -243,6 +243,23 @@ static void test_any_peer_that_hears_the_old_id_vetoes_a_replacement(void **stat
     assert_true(marks_say(w.m.start.facts.files.marks, MEMBER_PROMOTES_SELF));
 }
 
+static void test_a_member_that_has_asked_leaves_an_unrelated_cluster_alone(void **state)
+{
+    (void)state;
+    static char *const stranger = "http://stranger:2380";
+    w.settings.self_heal = SELF_HEAL_REPLACE;
+    assert_int_equal(run(), START_WAITING);
+    assert_int_equal(w.peers[0].replacements + w.peers[1].replacements, 1);
+
+    w.cluster_id = CLUSTER + 1;
+    set_peers(false, THEIRS);
+    w.members[PEERS] = (struct kv_member){.id = 9, .name = "stranger", .peer_urls = &stranger, .peer_url_count = 1};
+    assert_stopped(run(), START_REFUSED, START_NO_REPLACEMENT);
+    assert_why("was never added");
+    assert_int_equal(w.peers[0].replacements + w.peers[1].replacements, 0);
+    assert_int_equal(w.peers[0].downloads + w.peers[1].downloads, 0);
+}
+
 static void test_a_member_does_not_join_on_the_word_of_a_minority(void **state)
 {
     (void)state;
@@ -474,6 +491,7 @@ int main(void)
         TEST(test_a_member_that_has_run_never_founds_again),
         TEST(test_founding_needs_the_bootstrap_file),
         TEST(test_any_peer_that_hears_the_old_id_vetoes_a_replacement),
+        TEST(test_a_member_that_has_asked_leaves_an_unrelated_cluster_alone),
         TEST(test_a_member_does_not_join_on_the_word_of_a_minority),
         TEST(test_a_peer_is_preferred_to_a_replay),
         TEST(test_the_wal_of_a_restore_is_never_replayed),
