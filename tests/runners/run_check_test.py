@@ -100,6 +100,12 @@ def test_the_second_tier_runs_the_rest():
     finish(rest, 0, ["passed e2e", "passed docs N s 4 passed", "passed sim"], ["unit", "Not included"])
 
 
+def test_the_second_tier_can_leave_a_step_out():
+    output = subprocess.run(["tests/runners/run-check", "rest"], env={**os.environ, "WITHOUT": "exposed sim"}, capture_output=True,
+                            text=True, check=True).stdout
+    check_equal("the steps", re.findall(r"^passed +(\w+)", output, re.MULTILINE), ["build", "e2e", "docs"])
+
+
 def test_verbose_shows_everything():
     Path("missing").write_text("")
     finish(start(KEDGE_TEST_VERBOSE="1"), 0, ["chatter", "passed a_test.py", "links: 3 pages", "passed e2e N s 5 passed"])
