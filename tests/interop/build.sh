@@ -95,6 +95,24 @@ etcd36_with_gofail() (
 	build etcd36-gofail .
 )
 
+# The suite's proxy puts each network error into a channel that nothing reads.
+# When 16 are waiting, it accepts no more connections, and a restarted member
+# stays cut off. So the suite is built with a larger channel.
+robustness_suite() (
+	cd robustness
+	copy=$root/build/interop/robustness
+	go mod download go.etcd.io/etcd/pkg/v3
+	rm -rf "$copy" && mkdir -p "$copy"
+	cp -R --no-preserve=mode "$(go list -m -f '{{.Dir}}' go.etcd.io/etcd/pkg/v3)" "$copy/pkg"
+	sed -i 's/make(chan error, 16)/make(chan error, 1<<16)/' "$copy/pkg/proxy/server.go"
+	grep -q '1<<16' "$copy/pkg/proxy/server.go" || { echo "build.sh: the robustness suite's proxy has changed" >&2 && exit 1; }
+	cp go.mod go.sum "$copy"
+	cd "$copy"
+	go mod edit -replace go.etcd.io/etcd/pkg/v3=./pkg
+	nice go test -vet=off -c -o "$bin/.robustness.$$" go.etcd.io/etcd/tests/v3/robustness
+	mv "$bin/.robustness.$$" "$bin/robustness"
+)
+
 official etcd . go.etcd.io/etcd/server/v3
 official etcdctl . go.etcd.io/etcd/etcdctl/v3
 official etcdutl . go.etcd.io/etcd/etcdutl/v3
@@ -108,8 +126,7 @@ if wants older || wants etcd36; then
 fi
 if wants robustness; then
 	etcd36_with_gofail
-	(cd robustness && nice go test -vet=off -c -o "$bin/.robustness.$$" go.etcd.io/etcd/tests/v3/robustness)
-	mv "$bin/.robustness.$$" "$bin/robustness"
+	robustness_suite
 fi
 if wants kubernetes; then
 	for name in kube-apiserver kube-controller-manager kube-scheduler kubectl; do
