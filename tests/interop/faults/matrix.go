@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -84,6 +85,8 @@ func allCells() []cell {
 	}
 	return cells
 }
+
+const usualRounds = 3
 
 // matrix is one run of the selected cells.
 type matrix struct {
@@ -176,12 +179,12 @@ type job struct {
 	weight int
 }
 
-func (m *matrix) plan(cells []cell) (jobs []job) {
+func (m *matrix) plan(cells []cell, rounds int) (jobs []job) {
 	batches := slices.Collect(slices.Chunk(cells, 1))
 	if m.matrix.apiserver != "" {
 		batches = kubernetesBatches(cells, max(1, m.matrix.parallel/apiserverWeight))
 	}
-	for round := range m.rounds {
+	for round := range rounds {
 		for _, batch := range batches {
 			j := job{cells: batch, weight: max(1, batch[0].fault.weight)}
 			if m.matrix.apiserver != "" { // the start of another kube-apiserver would decide the latencies
@@ -223,7 +226,22 @@ func (m *matrix) run(ctx context.Context, cells []cell) error {
 	if !m.matrix.add {
 		m.store.forget(cells)
 	}
-	jobs := m.plan(cells)
+	if err := m.runRounds(ctx, cells, m.rounds); err != nil || m.matrix.add || m.rounds >= usualRounds {
+		return err
+	}
+	// One round cannot tell a difference from chance, so a cell that looks worse is judged by the usual medians.
+	behind := slices.DeleteFunc(slices.Clone(cells), func(c cell) bool {
+		worse, _ := m.store.report(io.Discard, []cell{c})
+		return worse == 0
+	})
+	for _, c := range behind {
+		fmt.Fprintf(os.Stderr, "%s is behind so far; it gets %d rounds in all\n", c, usualRounds)
+	}
+	return m.runRounds(ctx, behind, usualRounds-m.rounds)
+}
+
+func (m *matrix) runRounds(ctx context.Context, cells []cell, rounds int) error {
+	jobs := m.plan(cells, rounds)
 	slots := make(chan struct{}, m.matrix.parallel)
 	var running sync.WaitGroup
 	var done, failed atomic.Int64
@@ -249,7 +267,7 @@ func (m *matrix) run(ctx context.Context, cells []cell) error {
 						failed.Add(1)
 						outcome = "FAILED: " + err.Error()
 					}
-					fmt.Fprintf(os.Stderr, "[%d/%d, %s] %s: %s\n", done.Add(1), m.rounds*len(cells), time.Since(start).Round(time.Second), c, outcome)
+					fmt.Fprintf(os.Stderr, "[%d/%d, %s] %s: %s\n", done.Add(1), rounds*len(cells), time.Since(start).Round(time.Second), c, outcome)
 				})
 			}
 			finished.Wait()
