@@ -68,6 +68,9 @@ type kubernetesClient struct {
 }
 
 func (t *trial) startAPIServer(ctx context.Context) error {
+	if err := t.chooseTargets(ctx); err != nil {
+		return err
+	}
 	directory, err := os.MkdirTemp(t.scratch, "apiserver-")
 	if err != nil {
 		return err
@@ -85,7 +88,12 @@ func (t *trial) startAPIServer(ctx context.Context) error {
 		}
 	}}
 	t.client = k
-	endpoints, balancer, err := t.cell.way.open(ctx, launcher, files, t.cluster.Nodes())
+	// A balancer gives each position the same resources every time, so the target needs the same position in both clusters.
+	nodes := slices.Concat(t.targets, t.others())
+	if t.down != nil {
+		nodes = append(nodes, t.down)
+	}
+	endpoints, balancer, err := t.cell.way.open(ctx, launcher, files, nodes)
 	if err != nil {
 		return err
 	}
