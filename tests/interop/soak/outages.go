@@ -60,6 +60,10 @@ func (s *site) watchOutages(ctx context.Context) {
 		if len(failing) == 0 || ctx.Err() != nil {
 			return
 		}
+		// One outage can end and the next begin between two probes. Status gets the same time to name the second cause.
+		if r != nil && !slices.ContainsFunc(failing, func(h *host) bool { return !r.hitAgain(h, since) }) {
+			return
+		}
 		s.counts.add("checks of status while clients failed", 1)
 		if err != nil && strings.Contains(err.Error(), "no member is reachable") && r != nil {
 			return

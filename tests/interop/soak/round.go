@@ -35,6 +35,7 @@ type round struct {
 
 	mu     sync.Mutex
 	causes map[*host][]*cause
+	latest map[*host]time.Time // when its last cause began
 }
 
 func (r *round) names() (names []string) {
@@ -67,6 +68,14 @@ func (r *round) blame(h *host, c *cause) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.causes[h] = append(r.causes[h], c)
+	r.latest[h] = time.Now()
+}
+
+// hitAgain reports whether the member has had several causes, of which the last began after a time.
+func (r *round) hitAgain(h *host, after time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.causes[h]) > 1 && r.latest[h].After(after)
 }
 
 // blamed reports whether a cause on some member satisfies the test.
@@ -100,7 +109,7 @@ func (s *site) cast(r *round, random *rand.Rand) error {
 	r.victim = originals[random.IntN(len(originals))]
 	i := slices.IndexFunc(members, func(h *host) bool { return h.Node == leader })
 	r.members = slices.Concat(members[i:], members[:i])
-	r.started, r.causes = time.Now(), map[*host][]*cause{}
+	r.started, r.causes, r.latest = time.Now(), map[*host][]*cause{}, map[*host]time.Time{}
 	return nil
 }
 
