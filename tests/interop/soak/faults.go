@@ -63,6 +63,7 @@ func (r *round) onEach(hosts []*host, c *cause, inject func(*host) (func() error
 	var heals []func() error
 	for _, h := range hosts {
 		r.blame(h, c)
+		r.countUnhealed(h, 1)
 		heal, err := inject(h)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", h, err)
@@ -70,7 +71,8 @@ func (r *round) onEach(hosts []*host, c *cause, inject func(*host) (func() error
 		heals = append(heals, heal)
 	}
 	return func() (err error) {
-		for _, heal := range heals {
+		for i, heal := range heals {
+			r.countUnhealed(hosts[i], -1)
 			err = errors.Join(err, heal())
 		}
 		return err
@@ -90,7 +92,7 @@ func (s *site) crash(r *round, random *rand.Rand) (func() error, error) {
 func (s *site) partition(r *round, random *rand.Rand) (func() error, error) {
 	hosts, shape := pick(r.members, random), random.IntN(6)
 	say("partition of %v: %s", hosts, []string{"no packets out", "no packets in", "from one peer", "whole"}[min(shape, 3)])
-	_, err := r.onEach(hosts, cutOff, func(h *host) (_ func() error, err error) {
+	end, err := r.onEach(hosts, cutOff, func(h *host) (_ func() error, err error) {
 		peers := slices.DeleteFunc(slices.Clone(r.members), func(peer *host) bool { return peer == h })
 		if shape == 2 {
 			peers = peers[:1]
@@ -104,9 +106,9 @@ func (s *site) partition(r *round, random *rand.Rand) (func() error, error) {
 				err = errors.Join(err, s.network.Cut(peer.Node, h.Node))
 			}
 		}
-		return nil, err
+		return func() error { return nil }, err
 	})
-	return func() error { return s.network.Heal(nodes(r.members)) }, err
+	return func() error { return errors.Join(end(), s.network.Heal(nodes(r.members))) }, err
 }
 
 func (s *site) slowDisks(r *round, random *rand.Rand) (func() error, error) {

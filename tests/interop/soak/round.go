@@ -33,9 +33,10 @@ type round struct {
 	faulty   sync.WaitGroup // the faults that have not ended
 	restored atomic.Bool    // the restored cluster serves
 
-	mu     sync.Mutex
-	causes map[*host][]*cause
-	latest map[*host]time.Time // when its last cause began
+	mu       sync.Mutex
+	causes   map[*host][]*cause
+	unhealed map[*host]int       // its faults that last until the round heals them
+	again    map[*host]time.Time // when a further cause began while it had no such fault
 }
 
 func (r *round) names() (names []string) {
@@ -67,15 +68,23 @@ func (r *round) restartable() []*host {
 func (r *round) blame(h *host, c *cause) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if len(r.causes[h]) > 0 && r.unhealed[h] == 0 {
+		r.again[h] = time.Now()
+	}
 	r.causes[h] = append(r.causes[h], c)
-	r.latest[h] = time.Now()
 }
 
-// hitAgain reports whether the member has had several causes, of which the last began after a time.
+func (r *round) countUnhealed(h *host, change int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.unhealed[h] += change
+}
+
+// hitAgain reports whether a further cause began after a time, when the member may have just recovered from the earlier ones.
 func (r *round) hitAgain(h *host, after time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.causes[h]) > 1 && r.latest[h].After(after)
+	return r.again[h].After(after)
 }
 
 // blamed reports whether a cause on some member satisfies the test.
@@ -109,7 +118,7 @@ func (s *site) cast(r *round, random *rand.Rand) error {
 	r.victim = originals[random.IntN(len(originals))]
 	i := slices.IndexFunc(members, func(h *host) bool { return h.Node == leader })
 	r.members = slices.Concat(members[i:], members[:i])
-	r.started, r.causes, r.latest = time.Now(), map[*host][]*cause{}, map[*host]time.Time{}
+	r.started, r.causes, r.unhealed, r.again = time.Now(), map[*host][]*cause{}, map[*host]int{}, map[*host]time.Time{}
 	return nil
 }
 
