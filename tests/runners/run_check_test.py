@@ -56,9 +56,9 @@ def project(directory):
         Path(name).chmod(0o755)
 
 
-def start(output=subprocess.PIPE, **variables):
+def start(output=subprocess.PIPE, command=("./bootstrap", "check"), **variables):
     environment = {"PATH": f"{os.getcwd()}/bin:{os.environ['PATH']}"} | variables
-    return subprocess.Popen(["./bootstrap", "check"], stdout=output, stderr=subprocess.STDOUT, text=True, env=environment)
+    return subprocess.Popen(command, stdout=output, stderr=subprocess.STDOUT, text=True, env=environment)
 
 
 def finish(process, status, shows=(), hides=()):
@@ -101,8 +101,7 @@ def test_the_second_tier_runs_the_rest():
 
 
 def test_the_second_tier_can_leave_a_step_out():
-    output = subprocess.run(["tests/runners/run-check", "rest"], env={**os.environ, "WITHOUT": "exposed sim"}, capture_output=True,
-                            text=True, check=True).stdout
+    output = finish(start(command=("tests/runners/run-check", "rest"), WITHOUT="exposed sim"), 0)
     check_equal("the steps", re.findall(r"^passed +(\w+)", output, re.MULTILINE), ["build", "e2e", "docs"])
 
 
