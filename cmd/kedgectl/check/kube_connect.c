@@ -1,4 +1,5 @@
 /* The connections of check kubernetes, which mirror those of kube-apiserver (see kube_impl.h). */
+#include "base/check.h"
 #include "base/net/tls/tls.h"
 #include "cmd/common/endpoints.h"
 #include "cmd/kedgectl/check/kube_impl.h"
@@ -86,6 +87,7 @@ void kube_connect(struct kube *k)
     }
     options.shared_tls = k->tls = load_tls(&options);
     k->client_count = count_clients(k);
+    CHECK(k->client_count > 0);
     k->servers = mem_zalloc(k->options->api_servers * sizeof *k->servers);
     for (unsigned i = 0; i < k->options->api_servers; i++) {
         struct kube_server *server = &k->servers[i];
