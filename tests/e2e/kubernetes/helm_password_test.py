@@ -227,7 +227,8 @@ def new_members_join_with_authentication(s):
 
 def enabling_the_dependency_again_starts_no_empty_cluster(s):
     def defaults():
-        return s.sh("kubectl get statefulset kedge -o jsonpath={..args}{..resources.requests.storage}")
+        # {..args} would list the two kinds of containers in random order.
+        return s.sh("kubectl get statefulset kedge -o 'jsonpath={..initContainers[*].args}{..containers[*].args}{..requests.storage}'")
 
     before = defaults()
     s.upgrade("etcd.enabled=false")
