@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/net/tls/tls_impl.h"
 #include "base/os/clock.h"
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,7 +37,8 @@ static int is_secure(const SSL *ssl, const SSL_CTX *context, int operation, int 
     if (operation == SSL_SECOP_CA_MD || operation == SSL_SECOP_CA_KEY) {
         return 1;
     }
-    return default_is_secure(ssl, context, operation, bits, nid, other, arg);
+    /* gcc reads an atomic pointer with a plain load if it is called directly. */
+    return atomic_load(&default_is_secure)(ssl, context, operation, bits, nid, other, arg);
 }
 
 static void configure(SSL_CTX *context, const struct tls_options *o)
