@@ -18,6 +18,7 @@ import time
 from collections.abc import Iterator
 
 UNIT = os.path.abspath("deploy/systemd/kedge.service")
+SUPPRESSIONS = os.path.abspath("tests/data/tsan-suppressions")
 OPERATOR_ADDRESS = "10.0.0.254"
 # Root needs no user namespace, and some systems allow none.
 USER = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
@@ -32,7 +33,8 @@ shift
 [ -e {top}/"$host"/pid ] || {{ echo "ssh: no host $host" >&2; exit 255; }}
 # Like ssh, it reads its input even if the command does not.
 [ ! -e {top}/greeting ] || cat {top}/greeting
-cat | nsenter --net --mount --target "$(cat {top}/"$host"/pid)" env -i PATH="$PATH" sh -c "$*"
+cat | nsenter --net --mount --target "$(cat {top}/"$host"/pid)" \\
+    env -i PATH="$PATH" TSAN_OPTIONS=suppressions={top}/tsan-suppressions sh -c "$*"
 """
 RUNUSER = """#!/bin/sh
 [ "$1 $2 $3" = "-u kedge --" ] && shift 3 && exec "$@"
@@ -116,6 +118,7 @@ class Hosts:
         os.makedirs(os.path.join(self.top, "mnt/backups"))
         for name in ("kedge", "kedgectl", "kedgeutl"):  # copies, because the mounts may hide the checkout
             shutil.copy(os.path.join(built, name), self.programs)
+        shutil.copy(SUPPRESSIONS, self.top)
         unit = shutil.copy(UNIT, self.top)
         paths = {"top": self.top, "unit": unit, "log": os.path.join(directory, "log")}
         for name, script in (("ssh", SSH), ("runuser", RUNUSER), ("systemctl", SYSTEMCTL)):
