@@ -138,11 +138,22 @@ static const Kedgepb__Client *find(const Kedgepb__ActivityResponse *r, const Ked
     return NULL;
 }
 
+/* Uses the member's clock if it reports one, because a response can arrive late. */
+static double seconds_between(const struct top_part *now, const struct top_part *before)
+{
+    const Kedgepb__ActivityResponse *to = (const Kedgepb__ActivityResponse *)now->message;
+    const Kedgepb__ActivityResponse *from = (const Kedgepb__ActivityResponse *)before->message;
+    if (from->now_ms == 0 || to->now_ms == 0) {
+        return top_seconds(now, before);
+    }
+    return ((double)to->now_ms - (double)from->now_ms) / 1000;
+}
+
 /* Computes each client's rates from the two samples. A new client keeps the rates that its member reports. */
 static void settle_rates(const struct top_part *now, const struct top_part *before)
 {
     const Kedgepb__ActivityResponse *r = (const Kedgepb__ActivityResponse *)now->message;
-    double seconds = before == NULL ? 0 : top_seconds(now, before);
+    double seconds = before == NULL ? 0 : seconds_between(now, before);
     for (size_t i = 0; i < r->n_clients && seconds > 0; i++) {
         Kedgepb__Client *client = r->clients[i];
         const Kedgepb__Client *then = find((const Kedgepb__ActivityResponse *)before->message, client);

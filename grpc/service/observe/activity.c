@@ -101,7 +101,8 @@ void activity_report(const struct services *services, struct arena *arena, size_
     most = most < ACTIVITY_ROWS ? most : ACTIVITY_ROWS;
     struct best clients = {.arena = arena, .most = most}, watches = {.arena = arena, .most = most};
     server_each_client(services->server, take_client, &clients);
-    gateway_clients_each(&services->counts.json_clients, loop_now_ms(services->loop), take_client, &clients);
+    out->now_ms = loop_now_ms(services->loop);
+    gateway_clients_each(&services->counts.json_clients, out->now_ms, take_client, &clients);
     service_watch_each(services, take_watch, &watches);
     out->clients = best_list(&clients, arena);
     out->n_clients = clients.count;

@@ -16,6 +16,7 @@ from harness import programs
 from harness.clients import gateway
 from harness.clients.terminal import Terminal
 from harness.cluster import Cluster, Stubs
+from harness.fakes.listener import slow_link
 from harness.grpc_proxy import Gateway, Proxy
 from harness.member import Member
 from harness.programs import said
@@ -150,6 +151,24 @@ def test_open_watches_count_as_their_clients_bytes(member):
 def test_top_says_that_it_needs_kedge():
     result = programs.ctl(Member(program=programs.ETCD).start(), "top", "--command-timeout=60s")
     check(result.status == 1 and "this endpoint runs etcd" in result.errors, result)
+
+
+@pytest.mark.slow("delays several responses")
+def test_a_late_response_does_not_lower_a_clients_rate(member):
+    reports = []
+
+    def delay_later_reports(data):
+        if member.name.encode() in data and b"127.0.0.1:" in data and b"http://" not in data:  # a member list has URLs
+            reports.append(data)
+            return min(len(reports) - 1, 1)
+        return 0
+
+    endpoint = slow_link(member, lambda _: 0, delay_later_reports)
+    with Load(member) as load:
+        start = time.monotonic()
+        client = table(endpoint, "--by=clients", "--cluster=false")[0][0]
+        check(len(reports) >= 2, f"no report was delayed: {reports}")
+        load.check_rate("CALLS/S", number(client["CALLS/S"]), 2, start, time.monotonic())
 
 
 def overview(member):

@@ -27,8 +27,8 @@ class Listener:
                 each.shutdown(socket.SHUT_RDWR)  # close() alone does not wake a thread
 
 
-def slow_link(member, delay):
-    """Returns an endpoint that forwards to the member, but holds back what the client sends for delay(data) seconds."""
+def slow_link(member, delay, response_delay=lambda _: 0):
+    """Returns an endpoint that forwards to the member, but delays requests by delay(data) seconds, and responses likewise."""
     def forward(source, target, delay):
         with contextlib.suppress(OSError):
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -38,7 +38,7 @@ def slow_link(member, delay):
 
     def connect(client):
         listener.sockets.append(server := socket.create_connection(("127.0.0.1", member.port)))
-        for direction in ((client, server, delay), (server, client, lambda _: 0)):
+        for direction in ((client, server, delay), (server, client, response_delay)):
             threading.Thread(target=forward, args=direction, daemon=True).start()
 
     listener, over = Listener(connect), threading.Event()
