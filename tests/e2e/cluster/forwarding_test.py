@@ -97,7 +97,8 @@ def check_calls_about_the_member(member, own):
 
 @pytest.mark.slow("moves hundreds of megabytes")
 def test_large_responses_are_not_held_in_memory():
-    cluster = Cluster(3, "--unsafe-no-fsync", "--election-timeout=3000").start()
+    # A watch moves if its member is busy for half an election timeout. With a sanitizer, these events take seconds.
+    cluster = Cluster(3, "--unsafe-no-fsync", "--election-timeout=15000").start()
     leader, member = cluster.leader(), cluster.followers()[0]
     values, everything = [os.urandom(1000000) for _ in range(30)], {"key": b"/", "range_end": b"0"}
     for number, value in enumerate(values):
