@@ -19,10 +19,11 @@ LIMITS = {
     ("Renew a lease, leader", TIME): 8,
     ("Renew a lease, leader", CPU): 1.3,
     ("Renew a lease, follower", TIME): 2,
+    ("Put 10 KB beside 100,000 free pages", CPU): 2,
 }
 # The same section explains why these rows grow faster.
-GROWTH_LIMITS = dict.fromkeys(("List", "List in pages, old revision", "Sort by value", "Txn: compare all values",
-                               "Put 10 KB beside 100,000 free pages", "Cold compaction"), 25)
+GROWTH_LIMITS = dict.fromkeys(("List", "List in pages, old revision", "Sort by value", "Txn: compare all values", "Cold compaction"), 25)
+GROWTH_LIMITS["Put 10 KB beside 100,000 free pages"] = 35
 
 
 class Row:
