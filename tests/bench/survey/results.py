@@ -22,7 +22,8 @@ LIMITS = {
     ("Put 10 KB beside 100,000 free pages", CPU): 2,
 }
 # The same section explains why these rows grow faster.
-GROWTH_LIMITS = dict.fromkeys(("List", "List in pages, old revision", "Sort by value", "Txn: compare all values", "Cold compaction"), 25)
+GROWTH_LIMITS = dict.fromkeys(("List", "List in pages, old revision", "Sort by value", "Txn: compare all values",
+                               "Cold compaction"), 25)
 GROWTH_LIMITS["Put 10 KB beside 100,000 free pages"] = 35
 
 
