@@ -5,8 +5,21 @@
 #include "base/os/clock.h"
 #include <sched.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #define JOIN_POLL_NS 200000
+/* Since Linux 6.12, a thread that wakes up can preempt one with a longer time slice. The default is at most 3 ms. */
+#define BACKGROUND_SLICE_NS 4000000
+
+/* The first version of the kernel's struct sched_attr, which glibc lacks before 2.41. */
+struct scheduling {
+    uint32_t size, policy;
+    uint64_t flags;
+    int32_t nice;
+    uint32_t priority;
+    uint64_t slice_ns, deadline_ns, period_ns;
+};
 
 int thread_try_start(pthread_t *thread, const char *name, void *(*run)(void *arg), void *arg)
 {
@@ -42,7 +55,11 @@ bool thread_join_within(pthread_t thread, uint32_t timeout_ms)
 
 void thread_set_background(void)
 {
-    if (sched_getscheduler(0) == SCHED_OTHER) { /* keep a policy that the operator chose */
-        sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0});
+    struct scheduling own = {0};
+    if (syscall(SYS_sched_getattr, 0, &own, sizeof own, 0) != 0 || own.policy != SCHED_OTHER) {
+        return; /* keep a policy that the operator chose */
     }
+    own.policy = SCHED_BATCH;
+    own.slice_ns = BACKGROUND_SLICE_NS;
+    syscall(SYS_sched_setattr, 0, &own, 0);
 }

@@ -12,7 +12,7 @@ int thread_try_start(pthread_t *thread, const char *name, void *(*run)(void *arg
 void thread_start(pthread_t *thread, const char *name, void *(*run)(void *arg), void *arg);
 /* Joins a thread that may hang, as on a dead disk. Returns false if it has not ended in time. */
 bool thread_join_within(pthread_t thread, uint32_t timeout_ms);
-/* Sets SCHED_BATCH for a thread with long work, so that it does not preempt the threads that serve clients. */
+/* Makes a thread with long work give way to the threads that serve clients. It keeps its share of the CPU. */
 void thread_set_background(void);
 
 #endif
