@@ -56,7 +56,7 @@ def eventually(member, path, request=None, wait=30):
 
 def ids(cluster):
     """Name (or peer URL, of members that never started) -> id, as the first member that runs lists them."""
-    listed = eventually(cluster.running()[0], "cluster/member/list")["members"]
+    listed = eventually(cluster.running()[0], "cluster/member/list", {"linearizable": True})["members"]
     return {m.get("name") or m["peerURLs"][0]: m["ID"] for m in listed}
 
 
