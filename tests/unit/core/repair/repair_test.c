@@ -3,6 +3,7 @@
 #include "tests/unit/core/repair/repair_cluster.h"
 
 #include "tests/support/memory_fs.h"
+#include <stdlib.h>
 
 /* --- lost entries ------------------------------------------------------------------------------------------------- */
 
@@ -103,7 +104,8 @@ static void test_founders_that_lost_their_disks_stop_even_after_their_first_elec
 /* A member that published its client URLs too early would take its next start for a second bootstrap. */
 static void test_a_crash_at_any_moment_of_a_bootstrap_is_no_second_bootstrap(void **state)
 {
-    for (unsigned moment = 0; moment < 3 * 40; moment++) {
+    const unsigned step = getenv("KEDGE_TEST_ALL") != NULL ? 1 : 4;
+    for (unsigned moment = 0; moment < 3 * 40; moment += step) {
         const size_t victim = moment % 3;
         if (moment > 0) {
             finish(state);

@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
@@ -105,8 +106,9 @@ static void test_a_member_waits_for_the_rate_limit_then_space_then_the_quorum(vo
 
 static void test_corrupt_members_restart_only_as_the_quorum_allows_whatever_the_timing(void **state)
 {
+    const uint64_t step_ms = getenv("KEDGE_TEST_ALL") != NULL ? 70 : 210;
     for (size_t count = 3; count <= 5; count += 2) {
-        for (uint64_t gap_ms = 0; gap_ms < 1400; gap_ms += 70) {
+        for (uint64_t gap_ms = 0; gap_ms < 1400; gap_ms += step_ms) {
             const size_t victims = count / 2 + 1;
             start(count, true);
             c.call_ms = 200;

@@ -126,17 +126,40 @@ static void test_every_order_and_limit_matches_a_plain_sort(void **state)
     kv_fixture_close(&bed);
 }
 
+/* Uses transactions, because the fixture checks the whole store after every 32nd entry. */
+static void put_shuffled_numbers(struct kv_fixture *bed, unsigned count)
+{
+    enum { PER_TXN = 100 };
+    Etcdserverpb__PutRequest puts[PER_TXN];
+    Etcdserverpb__RequestOp ops[PER_TXN], *list[PER_TXN];
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    txn.success = list;
+    for (unsigned i = 0; i < count; i++) {
+        const unsigned n = i * 7919 % count;
+        const size_t at = txn.n_success++;
+        etcdserverpb__put_request__init(&puts[at]);
+        puts[at].key = kv_fixture_bytes(key_name(bed, i));
+        puts[at].value = kv_fixture_bytes(arena_printf(&bed->arena, "%05u%030u", n / 100, n));
+        etcdserverpb__request_op__init(&ops[at]);
+        ops[at].request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+        ops[at].request_put = &puts[at];
+        list[at] = &ops[at];
+        if (txn.n_success == PER_TXN || i + 1 == count) {
+            int error;
+            assert_non_null(kv_fixture_txn(bed, &txn, &error));
+            kv_fixture_forget(bed);
+            txn.n_success = 0;
+        }
+    }
+}
+
 static void test_the_best_values_of_several_batches_are_merged(void **state)
 {
     (void)state;
     enum { MANY = 70000, LIMIT = 600 };
     struct kv_fixture bed;
     kv_fixture_open(&bed, NULL);
-    for (unsigned i = 0; i < MANY; i++) {
-        unsigned n = i * 7919 % MANY;
-        kv_fixture_put(&bed, key_name(&bed, i), arena_printf(&bed.arena, "%05u%030u", n / 100, n), 0);
-        kv_fixture_forget(&bed);
-    }
+    put_shuffled_numbers(&bed, MANY);
     Etcdserverpb__RangeRequest *request = all_keys(&bed);
     request->sort_target = TARGET(VALUE);
     request->sort_order = ORDER(ASCEND);

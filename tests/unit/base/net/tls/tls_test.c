@@ -273,7 +273,18 @@ static void serve_again(struct fixture *f, const struct tls_options *options)
     assert_null(why);
 }
 
-/* On both sides, and as the authority's. */
+/* Gives the CA, the server and the client keys of this kind. */
+static void make_all_with(struct fixture *f, const char *key)
+{
+    struct certificate authority =
+        certificate_make(&(struct certificate_wish){.name = "x", .key = key, .authority = true});
+    struct certificate_wish wish = {.name = "y", .names = "DNS:localhost", .key = key, .issuer = &authority};
+    certificate_save(&authority, f->directory, "ca");
+    make(f, "server", wish);
+    make(f, "client", wish);
+    certificate_free(&authority);
+}
+
 static void test_all_kinds_of_keys_and_ciphers_are_spoken(void **state)
 {
     struct fixture *f = *state;
@@ -296,12 +307,9 @@ static void test_all_kinds_of_keys_and_ciphers_are_spoken(void **state)
     struct tls_options server = server_options(f), client = client_options(f, "client");
     serve(f, &server);
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
-        struct certificate authority =
-            certificate_make(&(struct certificate_wish){.name = "x", .key = all[i].key, .authority = true});
-        struct certificate_wish wish = {.name = "y", .names = "DNS:localhost", .key = all[i].key, .issuer = &authority};
-        certificate_save(&authority, f->directory, "ca");
-        make(f, "server", wish);
-        make(f, "client", wish);
+        if (i == 0 || strcmp(all[i].key, all[i - 1].key) != 0) { /* RSA keys take long to generate */
+            make_all_with(f, all[i].key);
+        }
         server.min_version = server.max_version = all[i].version;
         server.suites = client.suites = &all[i].suite;
         server.suite_count = client.suite_count = all[i].suite != NULL;
@@ -312,7 +320,6 @@ static void test_all_kinds_of_keys_and_ciphers_are_spoken(void **state)
             fail_msg("%s %d %s: \"%s\", \"%s\"", all[i].key, all[i].version, all[i].suite, f->rejected,
                      f->here.failure);
         }
-        certificate_free(&authority);
     }
 }
 
