@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -395,23 +396,47 @@ static void test_refused_clients_and_the_words_for_it(void **state)
     certificate_free(&stranger);
 }
 
+static bool is_accepted_twice(struct fixture *f, const struct tls_options *client)
+{
+    bool accepted = true;
+    for (int i = 0; i < 2 && accepted; i++) {
+        call(f, client, "localhost");
+        send_bytes(f, 10);
+        accepted = through(f, 10);
+        hang_up(f);
+    }
+    return accepted;
+}
+
+/* Returns when the certificate expires. On a busy machine it may expire too soon; the next one then lasts longer. */
+static time_t use_brief_certificate(struct fixture *f, const struct tls_options *brief)
+{
+    for (int lifetime = 2;; lifetime *= 2) {
+        time_t before = time(NULL);
+        make(f, "brief", (struct certificate_wish){.name = "x", .from_s = -10, .to_s = lifetime});
+        time_t after = time(NULL);
+        if (is_accepted_twice(f, brief)) {
+            return after + lifetime;
+        }
+        assert_true(time(NULL) >= before + lifetime);
+        assert_true(lifetime < 32);
+    }
+}
+
 static void test_a_client_that_was_good_is_refused_when_it_no_longer_is(void **state)
 {
     struct fixture *f = *state;
     struct tls_options server = server_options(f), client = client_options(f, "client"),
                        brief = client_options(f, "brief");
-    make(f, "brief", (struct certificate_wish){.name = "x", .from_s = -10, .to_s = 2});
     certificate_save(&f->authority, f->directory, "old");
     client.ca_file = file(f, "old.crt");
     serve(f, &server);
-    for (int i = 0; i < 4; i++) {
-        call(f, i < 2 ? &client : &brief, "localhost");
-        send_bytes(f, 10);
-        assert_true(through(f, 10));
-        hang_up(f);
-    }
+    assert_true(is_accepted_twice(f, &client));
+    time_t expiry = use_brief_certificate(f, &brief);
     struct certificate other = certificate_make(&(struct certificate_wish){.name = "other", .authority = true});
-    usleep(2100000);
+    while (time(NULL) <= expiry) {
+        usleep(50000);
+    }
     call(f, &brief, "localhost");
     run_until_closed(f);
     assert_memory_equal(f->rejected, UNVERIFIED "certificate has expired",
