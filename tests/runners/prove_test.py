@@ -223,6 +223,17 @@ def test_each_real_suite_says_what_it_shows():
     check_equal("texts", len(runpy.run_path("tests/record/write")["read_purposes"](names)), len(names))
 
 
+@pytest.mark.parametrize("path, users, others", [
+    ("tests/bench/server.py", "survey scale kubernetes-load feature-costs old-destination", "soak fault-matrix etcd-robustness"),
+    ("tests/stress/scenario.py", "old-destination e2e-all upgrades", "survey soak"),
+    ("tests/unit/server/config/print_config.c", "etcd-interop unit-all", "fault-matrix-clients etcd-robustness object-storage"),
+])
+def test_a_real_suite_depends_on_the_test_code_that_it_runs(path, users, others):
+    os.chdir(ROOT)
+    affected = {suite.name for suite in runpy.run_path("tests/prove")["read_table"]() if suite.inputs({path: ("", 0)})}
+    check_equal(path, affected & set(f"{users} {others}".split()), set(users.split()))
+
+
 def test_only_suites_that_wait_run_side_by_side():
     check_equal("the end", prove("pair", status=0)[2:], ["right ended", "alone"])
 
