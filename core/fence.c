@@ -210,7 +210,7 @@ static void yield_if_younger(struct core *core, const Kedgepb__History *own, con
     const bool may_yield = core->env->damaged != NULL && raft_status(core->raft).voter &&
                            other->standing->cluster_id == core->config.cluster_id;
     if (may_yield) {
-        repair_lost_log_refused(core, other->member_id);
+        repair_lost_log_refused(core, other);
     }
     if (may_yield && was_restored_alone(core, own, other)) {
         repair_lost_log_report(

@@ -129,7 +129,8 @@ struct repair_peer *repair_peer_heard(struct core *core, uint64_t id); /* valid 
 void repair_lost_log_init(struct core *core);
 void repair_lost_log_slice(struct core *core);
 bool repair_lost_log_admits(struct core *core, const struct raft_message *message); /* false = drop the message */
-void repair_lost_log_refused(struct core *core, uint64_t id); /* this peer has the same cluster ID, but is fenced off */
+/* This peer has the same cluster ID, but is fenced off. Its description has a standing. */
+void repair_lost_log_refused(struct core *core, const Kedgepb__History *peer);
 void repair_lost_log_report(struct core *core, enum core_damage damage, const char *reason);
 void repair_lost_log_stop(struct core *core);
 

@@ -91,9 +91,19 @@ static void serve(struct machine *m, enum link link, struct core_peer_call *call
     }
 }
 
+/* A request goes to a URL, so whichever member runs there responds to one for the member list. */
+static struct machine *recipient_of(const struct machine *from, const struct core_peer_call *call)
+{
+    const struct kv_member *member = kv_member(core_kv(from->core), call->to);
+    if (member != NULL && strcmp(call->path, "/members") == 0) {
+        return network_machine_at(from->network, member->peer_urls[0]);
+    }
+    return network_find(from, call->to);
+}
+
 static void answer(struct machine *from, struct core_peer_call *call)
 {
-    struct machine *to = network_find(from, call->to);
+    struct machine *to = recipient_of(from, call);
     const enum link link = network_link(from, to);
     struct arena arena = {0};
     call->work = NULL;

@@ -265,6 +265,17 @@ uint64_t sim_calls_due(struct sim *s)
 
 /* --- from the core ------------------------------------------------------------------------------------------------ */
 
+/* A request goes to a URL, so a founder's replacement responds to one for the member list. */
+static uint64_t recipient_of(const struct sim *s, const struct core_peer_call *call)
+{
+    for (unsigned i = 0; s->config.damage && i < s->member_count; i++) {
+        if (s->first_ids[i] == call->to && strcmp(call->path, "/members") == 0) {
+            return s->members[i].id;
+        }
+    }
+    return call->to;
+}
+
 static void peer_call(struct core_env *env, struct core_peer_call *call)
 {
     struct sim_member *m = container_of(env, struct sim_member, env);
@@ -273,7 +284,7 @@ static void peer_call(struct core_env *env, struct core_peer_call *call)
     c->sim = s;
     c->call = call;
     c->from = m->id;
-    c->to = call->to;
+    c->to = recipient_of(s, call);
     c->stage = THERE;
     c->due_ms = s->now_ms + random_below(&s->random, s->net.latency_ms + 1);
     c->expires_ms = s->now_ms + call->timeout_ms;
@@ -281,7 +292,7 @@ static void peer_call(struct core_env *env, struct core_peer_call *call)
     c->body = arena_copy(&c->arena, call->body);
     call->work = c;
     list_push_back(&s->calls, &c->node);
-    if (sim_member_of(s, call->to) == NULL) {
+    if (sim_member_of(s, c->to) == NULL) {
         c->stage = BACK;
         c->error = ERR_UNHEALTHY;
     }

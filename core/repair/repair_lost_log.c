@@ -151,12 +151,34 @@ static void ask_members(struct core *core, uint64_t id)
     core->env->peer_call(core->env, &log->call);
 }
 
+/* A bootstrap knows only the founders' IDs. A peer that has replaced a founder responds to calls for that founder. Returns
+ * RAFT_NONE if the peer is in no founder's place. */
+static uint64_t founder_id_of(const struct core *core, const Kedgepb__History *peer)
+{
+    if (kv_member(core->kv, peer->member_id) != NULL) {
+        return peer->member_id;
+    }
+    size_t count;
+    const struct kv_member *founders = kv_members(core->kv, &count);
+    for (const struct kv_member *founder = founders; founder < founders + count; founder++) {
+        const uint64_t address = takeover_address((const char *const *)founder->peer_urls, founder->peer_url_count);
+        if (founder->id != core->config.member_id &&
+            (address == peer->standing->address || strcmp(founder->name, peer->name) == 0)) {
+            return founder->id;
+        }
+    }
+    return RAFT_NONE;
+}
+
 /* A cluster that was once restored has another fingerprint than a bootstrap, so the fence keeps its messages away. The list
  * of its members still passes. A restored founder has data of its own, and stays in conflict for the operator to decide. */
-void repair_lost_log_refused(struct core *core, uint64_t id)
+void repair_lost_log_refused(struct core *core, const Kedgepb__History *peer)
 {
-    if (is_bootstrapping(core) && core_lineage(core)->fingerprint == KV_FINGERPRINT_EMPTY &&
-        kv_member(core->kv, id) != NULL && !repair_peer_heard(core, id)->checked) {
+    if (!is_bootstrapping(core) || core_lineage(core)->fingerprint != KV_FINGERPRINT_EMPTY) {
+        return;
+    }
+    const uint64_t id = founder_id_of(core, peer);
+    if (id != RAFT_NONE && !repair_peer_heard(core, id)->checked) {
         ask_members(core, id);
     }
 }

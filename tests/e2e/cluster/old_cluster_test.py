@@ -15,6 +15,7 @@ from harness.old import BOUNDARY
 from harness.programs import ETCD, ETCDUTL, is_there, kedgeutl, run, said
 from harness.subjects.archive import next_second
 from harness.subjects.lineages import ARCHIVE, archived, back_up, state_of
+from harness.subjects.repair import wait_replaced
 from harness.tally import wait_for
 
 WRITES = 20
@@ -137,10 +138,21 @@ def test_followers_catch_up_across_the_boundary():
 
 
 @pytest.mark.slow("an old seed of the simulator's damage mode runs the same decision")
-@pytest.mark.flags("--self-heal=replace", "--heartbeat-interval=30", "--election-timeout=300")
-def test_a_member_that_bootstraps_alone_is_replaced(cluster, m1, m2, m3):
-    """Its fingerprint is not that of the restore, so the others send it no Raft message that would show the loss."""
+@pytest.mark.parametrize("restored, replaced_peers", [(True, 0), (True, 1), (True, 2), (False, 2)])
+def test_a_member_that_bootstraps_alone_is_replaced(monkeypatch, restored, replaced_peers):
+    """Its fingerprint is not that of a restore, so the others send it no Raft message that would show the loss. It knows a
+    replaced peer only by the founder's ID."""
+    monkeypatch.setenv("KEDGE_TEST_OLD", "1" if restored else "")
+    cluster = Cluster(3, "--self-heal=replace", "--heartbeat-interval=30", "--election-timeout=300").start()
+    m1, m2, m3 = cluster.members
     written = write(m1, b"a")
+    for peer in (m2, m3)[:replaced_peers]:
+        cluster.same_hash()
+        founder_id = id_of(peer)
+        peer.kill()
+        shutil.rmtree(peer.data)
+        peer.begin()
+        wait_replaced(cluster, founder_id)
     cluster.same_hash()
     old_id = id_of(m1)
     cluster.kill()
