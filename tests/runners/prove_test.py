@@ -227,6 +227,10 @@ def test_each_real_suite_says_what_it_shows():
     ("tests/bench/server.py", "survey scale kubernetes-load feature-costs old-destination", "soak fault-matrix etcd-robustness"),
     ("tests/stress/scenario.py", "old-destination e2e-all upgrades", "survey soak"),
     ("tests/unit/server/config/print_config.c", "etcd-interop unit-all", "fault-matrix-clients etcd-robustness object-storage"),
+    ("chaos/sim/net.c", "simulation simulation-short recovery-matrix diagnosis canaries unit-all debian-12", "kubeadm e2e-all soak"),
+    ("chaos/old/main.c", "simulation e2e-old e2e-all", ""),
+    ("tests/interop/soak/main.go", "soak soak-aged", "kubeadm e2e-all"),
+    ("tests/interop/workloads/main.go", "survey random-mixes kubernetes-gets kubernetes-cloud", "kubeadm soak"),
 ])
 def test_a_real_suite_depends_on_the_test_code_that_it_runs(path, users, others):
     os.chdir(ROOT)
