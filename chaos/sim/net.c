@@ -18,7 +18,8 @@ struct packet {
     uint64_t from, to;
     enum raft_message_type type;
     struct buffer bytes;
-    bool refusal; /* no message, but a refused connection */
+    bool misdirected; /* it is for the founder that the receiver has replaced */
+    bool refusal;     /* no message, but a refused connection */
 };
 
 static void put(struct sim *s, struct packet *p, uint64_t due_ms)
@@ -76,10 +77,33 @@ void sim_net_heal(struct sim *s)
     sim_net_links(s);
 }
 
-/* A member that was removed is told so by those that know it (peer.md "Checks, in order"). */
+static struct peer_identity identity_of(const struct sim_member *m)
+{
+    return (struct peer_identity){core_history(m->core), core_lineage(m->core)->fingerprint};
+}
+
+/* A member that has bootstrapped alone lacks the fingerprint of an old cluster's restore, so the transport refuses it. */
+static bool is_fenced(const struct sim_member *from, const struct sim_member *to)
+{
+    const bool excused = from->damage.excuse == SIM_BOOTSTRAPPED_ALONE || to->damage.excuse == SIM_BOOTSTRAPPED_ALONE;
+    return excused && to->sim->result->old != 0 && from->state == SIM_UP &&
+           peer_identities_conflict(identity_of(from), identity_of(to));
+}
+
+static bool lists_as_started(const struct sim_member *m, const struct sim_member *other)
+{
+    size_t count;
+    const struct kv_member *members = kv_members(m->kv, &count);
+    const struct kv_member *listed = survey_find(members, count, 0, &other->self.peer_urls);
+    return listed != NULL && listed->client_url_count > 0;
+}
+
+/* A member that was removed is told so by those that know it (peer.md "Checks, in order"). A restored cluster does not
+ * tell another history. In the midst of a replacement, the removal stands in for the restart that the new learner
+ * causes, which only the recovery matrix simulates. */
 static bool refused(struct sim_member *m, struct sim_member *from)
 {
-    if (!kv_member_removed(m->kv, from->id)) {
+    if (!kv_member_removed(m->kv, from->id) || (is_fenced(from, m) && lists_as_started(m, from))) {
         return false;
     }
     if (!from->leaving && from->state == SIM_UP) {
@@ -111,6 +135,7 @@ static void post(struct sim *s, struct sim_member *from, struct sim_member *to, 
     p->from = from->id;
     p->to = to->id;
     p->type = message->type;
+    p->misdirected = message->to != to->id;
     raft_message_encode(&p->bytes, message);
     put(s, p, latency(s, from, to));
     s->result->messages++;
@@ -127,12 +152,13 @@ void sim_net_refuse(struct sim_member *host, struct sim_member *caller)
 }
 
 /* A message for a founder that was replaced reaches its replacement, which has the same peer URL. */
-static void reach_replacement(struct sim_member *from, uint64_t id)
+static void reach_replacement(struct sim_member *from, const struct raft_message *message)
 {
     struct sim *s = from->sim;
     for (unsigned i = 0; s->config.damage && i < s->member_count; i++) {
-        if (s->first_ids[i] == id && reached(s, from, &s->members[i])) {
-            (void)refused(&s->members[i], from);
+        struct sim_member *to = &s->members[i];
+        if (s->first_ids[i] == message->to && reached(s, from, to) && !refused(to, from) && is_fenced(from, to)) {
+            post(s, from, to, message);
         }
     }
 }
@@ -143,7 +169,7 @@ static void send_one(struct sim_member *m, const struct raft_message *message)
     struct sim_member *to = sim_member_of(s, message->to);
     sim_check_sending(m, message);
     if (to == NULL) {
-        reach_replacement(m, message->to);
+        reach_replacement(m, message);
         return;
     }
     if (cut(s, m, to) || to->state != SIM_UP) {
@@ -177,11 +203,6 @@ static void send(struct core_env *env, const struct raft_message *messages, size
 
 /* --- receiving ---------------------------------------------------------------------------------------------------- */
 
-static struct peer_identity identity_of(const struct sim_member *m)
-{
-    return (struct peer_identity){core_history(m->core), core_lineage(m->core)->fingerprint};
-}
-
 /* The simulated cluster has one history, so the transport must never have a reason to refuse a member. */
 static void check_no_conflict(struct sim *s, const struct sim_member *from, const struct sim_member *to)
 {
@@ -190,19 +211,15 @@ static void check_no_conflict(struct sim *s, const struct sim_member *from, cons
     }
 }
 
-/* A member that has bootstrapped alone lacks the fingerprint of an old cluster's restore, so the transport refuses it. */
-static bool is_fenced(struct sim_member *from, struct sim_member *to)
+static void report_conflict(struct sim_member *m, const struct sim_member *other)
 {
-    const bool excused = from->damage.excuse == SIM_BOOTSTRAPPED_ALONE || to->damage.excuse == SIM_BOOTSTRAPPED_ALONE;
-    if (!excused || to->sim->result->old == 0 || from->state != SIM_UP ||
-        !peer_identities_conflict(identity_of(from), identity_of(to))) {
-        return false;
+    if (!sim_member_awake(m) || m->crashed) {
+        return;
     }
     struct arena arena = {0};
-    core_history_conflict(to->core, core_history_describe(from->core, &arena), &arena);
-    to->dirty = true;
+    core_history_conflict(m->core, core_history_describe(other->core, &arena), &arena);
+    m->dirty = true;
     arena_free(&arena);
-    return true;
 }
 
 static void deliver(struct sim *s, struct packet *p)
@@ -225,6 +242,14 @@ static void deliver(struct sim *s, struct packet *p)
         return;
     }
     if (is_fenced(from, to)) {
+        report_conflict(to, from);
+        if (!cut(s, to, from)) {
+            report_conflict(from, to); /* the refusal has a description */
+        }
+        drop(p);
+        return;
+    }
+    if (p->misdirected) {
         drop(p);
         return;
     }

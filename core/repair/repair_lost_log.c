@@ -93,6 +93,23 @@ void repair_lost_log_slice(struct core *core)
     }
 }
 
+static uint64_t address_of(const struct kv_member *member)
+{
+    return takeover_address((const char *const *)member->peer_urls, member->peer_url_count);
+}
+
+/* After a replacement or `kedgeutl restore`, the cluster lists this host under another ID than its flags give. A restored
+ * founder has data of its own, so only its ID counts. */
+static bool is_self(const struct core *core, const struct kv_member *listed)
+{
+    if (listed->id == core->config.member_id) {
+        return true;
+    }
+    const struct kv_member *self = kv_member(core->kv, core->config.member_id);
+    return self != NULL && core_lineage(core)->fingerprint == KV_FINGERPRINT_EMPTY &&
+           address_of(listed) == address_of(self);
+}
+
 /* Sets *started if the peer knows this member as started. Returns 0, or an error if the response is unusable. */
 static int read_members(const struct core *core, const struct core_peer_call *call, bool *started)
 {
@@ -104,7 +121,7 @@ static int read_members(const struct core *core, const struct core_peer_call *ca
     size_t count = 0;
     int error = members_json_read_list(call->response, &arena, &members, &count);
     for (size_t i = 0; error == 0 && i < count; i++) {
-        *started |= members[i].id == core->config.member_id && members[i].client_url_count > 0;
+        *started |= is_self(core, &members[i]) && members[i].client_url_count > 0;
     }
     arena_free(&arena);
     return error;
@@ -161,9 +178,8 @@ static uint64_t founder_id_of(const struct core *core, const Kedgepb__History *p
     size_t count;
     const struct kv_member *founders = kv_members(core->kv, &count);
     for (const struct kv_member *founder = founders; founder < founders + count; founder++) {
-        const uint64_t address = takeover_address((const char *const *)founder->peer_urls, founder->peer_url_count);
         if (founder->id != core->config.member_id &&
-            (address == peer->standing->address || strcmp(founder->name, peer->name) == 0)) {
+            (address_of(founder) == peer->standing->address || strcmp(founder->name, peer->name) == 0)) {
             return founder->id;
         }
     }

@@ -138,20 +138,20 @@ def test_followers_catch_up_across_the_boundary():
 
 
 @pytest.mark.slow("an old seed of the simulator's damage mode runs the same decision")
-@pytest.mark.parametrize("restored, replaced_peers", [(True, 0), (True, 1), (True, 2), (False, 2)])
-def test_a_member_that_bootstraps_alone_is_replaced(monkeypatch, restored, replaced_peers):
-    """Its fingerprint is not that of a restore, so the others send it no Raft message that would show the loss. It knows a
-    replaced peer only by the founder's ID."""
+@pytest.mark.parametrize("restored, replaced", [(True, ""), (True, "m1"), (True, "m2+m3"), (False, "m2+m3")])
+def test_a_member_that_bootstraps_alone_is_replaced(monkeypatch, restored, replaced):
+    """Its fingerprint is not that of a restore, so the others send it no Raft message that would show the loss. It knows
+    the members that were replaced earlier only by the founders' IDs."""
     monkeypatch.setenv("KEDGE_TEST_OLD", "1" if restored else "")
     cluster = Cluster(3, "--self-heal=replace", "--heartbeat-interval=30", "--election-timeout=300").start()
     m1, m2, m3 = cluster.members
     written = write(m1, b"a")
-    for peer in (m2, m3)[:replaced_peers]:
+    for member in [one for one in cluster.members if one.name in replaced]:
         cluster.same_hash()
-        founder_id = id_of(peer)
-        peer.kill()
-        shutil.rmtree(peer.data)
-        peer.begin()
+        founder_id = id_of(member)
+        member.kill()
+        shutil.rmtree(member.data)
+        member.begin()
         wait_replaced(cluster, founder_id)
     cluster.same_hash()
     old_id = id_of(m1)
