@@ -96,8 +96,9 @@ func (s *site) passDay(day time.Time, h *host, work func(context.Context, *host,
 		}
 	}
 	// More backups lift a small leak above the buffers that grow once, by up to 40 KB each.
+	// The scheduled backup may still be running its retention.
 	for range 2 {
-		if _, err := s.ctl("backup", "now"); err != nil {
+		if _, err := s.ctl("backup", "now", "--wait"); err != nil {
 			return err
 		}
 	}
