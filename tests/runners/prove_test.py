@@ -1,6 +1,7 @@
 """Checks tests/prove with a small table: failures, skips, requirements, time limits, interruptions and changed sources."""
 
 import os
+import re
 import runpy
 import shutil
 import signal
@@ -225,6 +226,9 @@ def test_each_real_suite_says_what_it_shows():
 
 @pytest.mark.parametrize("path, users, others", [
     ("tests/bench/server.py", "survey scale kubernetes-load feature-costs old-destination", "soak fault-matrix etcd-robustness"),
+    ("tests/bench/survey/results.py", "survey random-mixes", "kubernetes-load old-destination static-analyzer"),
+    ("tests/bench/kubernetes", "kubernetes-load kubernetes-gets kubernetes-file-systems kubernetes-cloud", "survey backup-upload"),
+    ("tests/bench/fill.c", "backup-upload static-analyzer", "soak"),
     ("tests/stress/scenario.py", "old-destination e2e-all upgrades", "survey soak"),
     ("tests/unit/server/config/print_config.c", "etcd-interop unit-all", "fault-matrix-clients etcd-robustness object-storage"),
     ("chaos/sim/net.c", "simulation simulation-short recovery-matrix diagnosis canaries unit-all debian-12", "kubeadm e2e-all soak"),
@@ -236,6 +240,14 @@ def test_a_real_suite_depends_on_the_test_code_that_it_runs(path, users, others)
     os.chdir(ROOT)
     affected = {suite.name for suite in runpy.run_path("tests/prove")["read_table"]() if suite.inputs({path: ("", 0)})}
     check_equal(path, affected & set(f"{users} {others}".split()), set(users.split()))
+
+
+def test_a_real_suite_depends_on_each_benchmark_that_its_row_names():
+    os.chdir(ROOT)
+    named = {(suite.name, path): suite for suite in runpy.run_path("tests/prove")["read_table"]()
+             for path in re.findall(r"tests/bench/\S+", suite.commands.replace("make scale", "tests/bench/scale/run"))}
+    assert len(named) >= 10
+    assert [key for key, suite in named.items() if not suite.inputs({key[1]: ("", 0)})] == []
 
 
 def test_only_suites_that_wait_run_side_by_side():
