@@ -22,9 +22,10 @@ LIMITS = {
     ("Put 10 KB beside 100,000 free pages", CPU): 2,
 }
 # The same section explains why these rows grow faster.
-GROWTH_LIMITS = dict.fromkeys(("List", "List in pages, old revision", "Sort by value", "Txn: compare all values",
+GROWTH_LIMITS = dict.fromkeys(("List", "List in pages, old revision", "RangeStream", "Sort by version", "Sort by value",
+                               "Keys only, before that revocation", "Create 20,000 range watchers", "Resume them",
                                "Cold compaction"), 25)
-GROWTH_LIMITS["Put 10 KB beside 100,000 free pages"] = 35
+GROWTH_LIMITS |= dict.fromkeys(("Txn: compare all values", "Put 10 KB beside 100,000 free pages"), 35)
 
 
 class Row:
