@@ -218,9 +218,14 @@ def test_a_run_continues_from_the_page_in_another_clone():
     check("0 have passed" in write_page().stdout, "passes outlived their sources")
 
 
-def test_each_real_suite_says_what_it_shows():
+@pytest.fixture
+def real_suites():
     os.chdir(ROOT)
-    names = [suite.name for suite in runpy.run_path("tests/prove")["read_table"]()]
+    return runpy.run_path("tests/prove")["read_table"]()
+
+
+def test_each_real_suite_says_what_it_shows(real_suites):
+    names = [suite.name for suite in real_suites]
     check_equal("texts", len(runpy.run_path("tests/record/write")["read_purposes"](names)), len(names))
 
 
@@ -236,18 +241,16 @@ def test_each_real_suite_says_what_it_shows():
     ("tests/interop/soak/main.go", "soak soak-aged", "kubeadm e2e-all"),
     ("tests/interop/workloads/main.go", "survey random-mixes kubernetes-gets kubernetes-cloud", "kubeadm soak"),
 ])
-def test_a_real_suite_depends_on_the_test_code_that_it_runs(path, users, others):
-    os.chdir(ROOT)
-    affected = {suite.name for suite in runpy.run_path("tests/prove")["read_table"]() if suite.inputs({path: ("", 0)})}
+def test_a_real_suite_depends_on_the_test_code_that_it_runs(path, users, others, real_suites):
+    affected = {suite.name for suite in real_suites if suite.inputs({path: ("", 0)})}
     check_equal(path, affected & set(f"{users} {others}".split()), set(users.split()))
 
 
-def test_a_real_suite_depends_on_each_benchmark_that_its_row_names():
-    os.chdir(ROOT)
-    named = {(suite.name, path): suite for suite in runpy.run_path("tests/prove")["read_table"]()
+def test_a_real_suite_depends_on_each_benchmark_that_its_row_names(real_suites):
+    named = {(suite.name, path): suite for suite in real_suites
              for path in re.findall(r"tests/bench/\S+", suite.commands.replace("make scale", "tests/bench/scale/run"))}
-    assert len(named) >= 10
-    assert [key for key, suite in named.items() if not suite.inputs({key[1]: ("", 0)})] == []
+    check(len(named) >= 10, "the pattern finds too few benchmarks")
+    check_equal("untied", [key for key, suite in named.items() if not suite.inputs({key[1]: ("", 0)})], [])
 
 
 def test_only_suites_that_wait_run_side_by_side():
