@@ -165,5 +165,4 @@ void member_stop(struct member *member)
     traffic_free(member->traffic);
     engine_close(&member->engine);
     token_signer_free(member->signer);
-    arena_free(&member->arena);
 }

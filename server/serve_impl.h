@@ -84,7 +84,8 @@ bool serve_close(struct serving *serving);
 /* Opens or creates the data directory and starts the member on the loop. On any error, logs the cause and the path and
  * exits without overwriting anything. Corruption is repaired first, as far as --self-heal allows. */
 void member_start(struct member *member, struct config *config, struct loop *loop);
-/* Call after core_stopped. */
+/* Call after core_stopped. Keeps member->arena, because jobs of the thread pool may still use its paths. Nothing waits
+ * for those jobs, since a file system can hang. */
 void member_stop(struct member *member);
 
 struct server_options serve_client_options(struct serving *serving);

@@ -5,7 +5,6 @@
 #include "core/health/vitals.h"
 #include "grpc/metrics/metrics_format.h"
 #include <fcntl.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #define MEASURE_MS 2000
@@ -45,9 +44,8 @@ void disk_space_start(struct disk_space *space, const struct member *member)
                                  .loop = member->loop,
                                  .timer.fire = due,
                                  .work = {.run = measure, .done = measured},
+                                 .paths = {[DISK_DATA] = member->snap_dir, [DISK_WAL] = member->wal_dir},
                                  .free_bytes = {UINT64_MAX, UINT64_MAX}};
-    snprintf(space->paths[DISK_DATA], PATH_MAX, "%s", member->snap_dir);
-    snprintf(space->paths[DISK_WAL], PATH_MAX, "%s", member->wal_dir);
     due(&space->timer);
 }
 

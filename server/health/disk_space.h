@@ -6,7 +6,6 @@
 
 #include "core/health/vitals.pb-c.h"
 #include "server/member/member.h"
-#include <limits.h>
 
 enum { DISK_DATA, DISK_WAL, DISKS };
 
@@ -15,7 +14,7 @@ struct disk_space {
     struct loop *loop;
     struct loop_timer timer;
     struct loop_work work;
-    char paths[DISKS][PATH_MAX];                 /* copies, because a measurement may outlast the member */
+    const char *paths[DISKS];
     uint64_t free_bytes[DISKS], measured[DISKS]; /* UINT64_MAX = unknown. `measured` belongs to the work */
 };
 

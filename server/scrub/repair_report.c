@@ -62,11 +62,8 @@ static void record_read(struct loop_work *work)
 
 void repair_report_init(struct repair_report *report, struct loop *loop, const struct repair_log *log)
 {
-    /* The paths are copied because a read may still be running when the member has stopped. */
     *report = (struct repair_report){.loop = loop,
-                                     .log = {.fs = log->fs,
-                                             .data_dir = mem_strdup(log->data_dir),
-                                             .wal_dir = log->wal_dir == NULL ? NULL : mem_strdup(log->wal_dir)},
+                                     .log = *log,
                                      .log_path = mem_printf("%s/damaged/repairs.log", log->data_dir),
                                      .work = {.run = read_record, .done = record_read}};
     report->log_bytes = record_file_bytes(report);

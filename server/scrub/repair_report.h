@@ -31,7 +31,7 @@ struct repair_report {
     bool reading;
 };
 
-/* Reads the repair log before it returns. The report must live until the process exits. */
+/* Reads the repair log before it returns. The report and the log's paths must live until the process exits. */
 void repair_report_init(struct repair_report *report, struct loop *loop, const struct repair_log *log);
 /* Rereads the repair log in the background if it has changed. */
 void repair_report_refresh(struct repair_report *report);

@@ -237,6 +237,8 @@ static void free_member(struct running *member)
     struct serving *serving = &member->serving;
     struct loop *loop = &serving->loop;
     serve_close(serving);
+    /* A job of the thread pool may read these even now. AddressSanitizer reports it if they were freed. */
+    CHECK(strlen(serving->member.wal_dir) > 0 && strlen(serving->member.generation.snap_dir) > 0);
     for (struct heap_node *timer; (timer = heap_min(&loop->timers)) != NULL;) {
         heap_remove(&loop->timers, timer);
         if (timer->key == 0) { /* the result of a job of the pool */
@@ -248,7 +250,7 @@ static void free_member(struct running *member)
     free(serving->ports);
     free(serving->events.alarms);
     free(serving->scrub.repairs.log_path);
-    free((char *)(uintptr_t)serving->scrub.repairs.log.data_dir);
+    arena_free(&serving->member.arena);
     config_free(&member->config);
     free(member);
 }
