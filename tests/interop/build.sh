@@ -50,22 +50,22 @@ export GOTOOLCHAIN=local CGO_ENABLED=0 GOFLAGS="-mod=readonly -trimpath -buildvc
 export GOGC=400 # saves the compiler CPU time
 mkdir -p "$bin"
 
-# build NAME PACKAGE: compiles beside the target and renames, so that a
-# program is never seen half written by another build that runs meanwhile.
+# build NAME PACKAGE [LINKER FLAG]: compiles beside the target and renames, so
+# that a program is never seen half written by another build that runs meanwhile.
 # Without inlining, Go compiles in half the time; no benchmark uses those.
 build() {
 	case $1 in
-	versitygw | etcd36 | etcdutl3? | kubectl | kube-*[a-z]) nice go build -gcflags='all=-l -dwarf=false' -gcflags=std= -ldflags=-w -o "$bin/.$1.$$" "$2" ;;
+	versitygw | etcd36 | etcdutl3? | kubectl | kube-*[a-z]) nice go build -gcflags='all=-l -dwarf=false' -gcflags=std= -ldflags="-w ${3-}" -o "$bin/.$1.$$" "$2" ;;
 	*) nice go build -o "$bin/.$1.$$" "$2" ;;
 	esac
 	mv "$bin/.$1.$$" "$bin/$1"
 }
 
-# official NAME FOLDER PACKAGE: one at the version that the folder pins.
+# official NAME FOLDER PACKAGE [LINKER FLAG]: one at the version that the folder pins.
 official() {
-	stamp=$(cat "$2/go.mod" "$2/go.sum" | cksum)
+	stamp=$(cat "$2/go.mod" "$2/go.sum" | cksum)${4-}
 	if [ ! -x "$bin/$1" ] || [ "$(cat "$bin/.$1.stamp" 2>/dev/null || true)" != "$stamp" ]; then
-		(cd "$2" && build "$1" "$3")
+		(cd "$2" && build "$1" "$3" "${4-}")
 		printf '%s\n' "$stamp" >"$bin/.$1.stamp"
 	fi
 }
@@ -129,8 +129,10 @@ if wants robustness; then
 	robustness_suite
 fi
 if wants kubernetes; then
+	# Without this, the API server reports v0.0.0, and Helm refuses the chart.
+	version=$(cd kubernetes && go list -m -f '{{.Version}}' k8s.io/kubernetes)
 	for name in kube-apiserver kube-controller-manager kube-scheduler kubectl; do
-		official $name kubernetes k8s.io/kubernetes/cmd/$name
+		official $name kubernetes k8s.io/kubernetes/cmd/$name "-X=k8s.io/component-base/version.gitVersion=$version"
 	done
 fi
 if wants kubernetes138; then
