@@ -2,6 +2,7 @@
 
 import json
 import os
+import socket
 import ssl
 import time
 import urllib.parse
@@ -136,6 +137,8 @@ def test_a_store_that_hangs_does_not_hold_up_a_stop(store):
 @pytest.mark.slow("it uploads for 40 seconds")
 def test_a_slow_line_is_no_silence(store):
     """One part takes longer than the 30 s after which a target that takes nothing is given up."""
+    # A buffer that the kernel sizes can take the whole part at once, and the store then really is silent.
+    store.server.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 256 << 10)
     member = Member(f"--backup-dir={store.url('slow')}").start()
     put_some(member, 17, 1000000)
     store.mib_s = 2.5
