@@ -4,7 +4,8 @@ import time
 
 from lab import compact, delete, fill, start
 
-USUAL, UNIT = 200000, "keys"
+# A member that has served requests holds about 5 MB more than a restarted one, which would decide the ratio at a smaller size.
+USUAL, UNIT = 400000, "keys"
 
 
 def measure(kind, folder, size):
