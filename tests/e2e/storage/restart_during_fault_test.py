@@ -55,7 +55,8 @@ def check_recovers(cluster, member):
 @pytest.fixture
 def full():
     """A cluster, its stopped member whose disk is full and whose log is behind, and the file that takes the space."""
-    folder, cluster = filler.mount(200), Cluster(3, "--bcrypt-cost=4", "--unsafe-no-fsync")
+    # Once it has caught up, the member needs 80 MB for the backend and 64 MB for each of two WAL segments and the next one.
+    folder, cluster = filler.mount(320), Cluster(3, "--bcrypt-cost=4", "--unsafe-no-fsync")
     *others, member = cluster.members
     member.data = os.path.join(folder, "data")
     cluster.start(*others).start(member)
