@@ -14,7 +14,7 @@ from harness import programs
 from harness.cluster import Cluster
 from harness.init_cluster import InitCluster, done
 from harness.programs import KEDGEUTL, kedgectl, run, said
-from harness.subjects.restore import FAST, check_whole, list_only_itself, prepare
+from harness.subjects.restore import FAST, check_result, check_whole, list_only_itself, prepare
 from harness.tally import check, check_equal, wait_for
 
 slow = pytest.mark.slow("each case starts a cluster, so CI runs a sample")
@@ -189,10 +189,31 @@ def choices(cluster):
 def test_the_old_cluster_is_kept_beside_a_restore(cluster, m1, m2):
     steps = choices(cluster)[0]
     check("data on m1: stop m1, run" in steps, steps)
+    wait_for("m1 to meet the leader", Path(m1.data, "member/restore-warned").exists)  # the next test has the other order
     m1.stop()
     with typed(cluster, commands(steps)[0]) as process:
         next(line for line in process.stdout if line.startswith("Now start the member"))
         m1.begin()
+    check_whole(cluster, ["a", "b", "old"])
+
+
+@slow
+def test_a_restore_that_has_not_met_the_old_leader_keeps_its_writes_until_they_are_moved(cluster, m1, m2, m3):
+    split(cluster, "restore", cluster.snapshot)
+    m2.begin()
+    wait_for("m1 to meet m2", Path(m1.data, "member/repair-conflict").exists)
+    m1.stop()
+    cluster.start(m3)
+    cluster.put("old", at=m3)
+    wait_for("the replacement", lambda: cluster.ctl("member", "replace", "m1", "--no-wait", at=m3).status == 0, pause=0.5)
+    cluster.start(m1)
+    check_equal("the keys of m1", cluster.keys(m1), ["a", "new"])
+    step = "data on m1: stop m1, move the data directory of m1 aside, and start it"
+    wait_for("the next step", lambda: any(step in f["next"] for f in findings(cluster, m1)), pause=0.2)
+    m1.stop()
+    shutil.move(m1.data, f"{m1.data}.aside")
+    m1.begin()
+    check_result(cluster.ctl("member", "replace", "m1", "--timeout=50s", at=m3), 0)
     check_whole(cluster, ["a", "b", "old"])
 
 

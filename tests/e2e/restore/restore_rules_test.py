@@ -274,6 +274,7 @@ def test_member_replace_overrides_a_later_write(cluster, m1, m2, m3):
     cluster.wait_joined(m1, m2, voters=True)
     m3.begin()
     wait_logged(m3, "m3 has writes from after the restore")
+    wait_for("m3 to meet the leader", Path(m3.data, "member/restore-warned").exists)
     replace(cluster, m3, at=m1)
     check_equal("the keys", cluster.keys(m3), ["a"])
 

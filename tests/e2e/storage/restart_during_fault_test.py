@@ -56,19 +56,19 @@ def check_recovers(cluster, member):
 def full():
     """A cluster, its stopped member whose disk is full and whose log is behind, and the file that takes the space."""
     # Once it has caught up, the member needs 80 MB for the backend and 64 MB for each of two WAL segments and the next one.
-    folder, cluster = filler.mount(320), Cluster(3, "--bcrypt-cost=4", "--unsafe-no-fsync")
+    directory, cluster = filler.mount(320), Cluster(3, "--bcrypt-cost=4", "--unsafe-no-fsync")
     *others, member = cluster.members
-    member.data = os.path.join(folder, "data")
+    member.data = os.path.join(directory, "data")
     cluster.start(*others).start(member)
-    filler.leave(folder, 0)
+    filler.leave(directory, 0)
     for _ in range(80):
         put(others[0], b"big", bytes(1000000))
     wait_for("a full disk", lambda: "NO SPACE" in page(member, "/health")[1])
     member.stop()
-    with contextlib.suppress(OSError), open(os.path.join(folder, "filler"), "ab", buffering=0) as file:
+    with contextlib.suppress(OSError), open(os.path.join(directory, "filler"), "ab", buffering=0) as file:
         while True:  # the stop has freed the next WAL segment
             file.write(bytes(1 << 20))
-    return cluster, member, os.path.join(folder, "filler")
+    return cluster, member, os.path.join(directory, "filler")
 
 
 @pytest.mark.root
