@@ -19,6 +19,8 @@ LIMITS = {
     ("Renew a lease, leader", TIME): 8,
     ("Renew a lease, leader", CPU): 1.3,
     ("Renew a lease, follower", TIME): 2,
+    ("10 puts of 1 MB from 20 ms away", TIME): 1.25,
+    ("Get 1 MB from 20 ms away", TIME): 1.25,
     ("Put 10 KB beside 100,000 free pages", CPU): 2,
 }
 # The same section explains why these rows grow faster.
