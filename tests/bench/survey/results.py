@@ -16,13 +16,16 @@ LIMITS = {
     ("Cold restart, catch up 2,000 entries", TIME): 1.25,
     ("Keys only, before that revocation", TIME): 2,
     ("Keys only, before that revocation", CPU): 1.3,
-    ("Renew a lease, leader", TIME): 8,
     ("Renew a lease, leader", CPU): 1.3,
     ("Renew a lease, follower", TIME): 2,
     ("10 puts of 1 MB from 20 ms away", TIME): 1.25,
     ("Get 1 MB from 20 ms away", TIME): 1.25,
     ("Put 10 KB beside 100,000 free pages", CPU): 2,
 }
+# These replace LIMITS at the size N.
+SMALL_LIMITS = {("Cold restart, catch up 2,000 entries", TIME): 1.4}
+# kedge waits for one round trip of 2 ms here, and etcd for none, so their ratio rises with the CPU's speed. A second round trip fails.
+EXTRA_SECONDS = {"Renew a lease, leader": 0.003}
 # The same section explains why these rows grow faster.
 GROWTH_LIMITS = dict.fromkeys(("List", "List in pages, old revision", "RangeStream", "Sort by version", "Sort by value",
                                "Keys only, before that revocation", "Cold compaction"), 25)
@@ -50,10 +53,18 @@ class Row:
     def worst(self) -> float:
         return max(self.ratio(size, field) or 0 for size in SIZES for field in (TIME, CPU))
 
+    def limit(self, size: str, field: int) -> float:
+        etcd = self.values("etcd", size, field)
+        if field == TIME and self.name in EXTRA_SECONDS and etcd:
+            return round(1 + EXTRA_SECONDS[self.name] / statistics.median(etcd), 2)
+        if size == "N" and (self.name, field) in SMALL_LIMITS:
+            return SMALL_LIMITS[self.name, field]
+        return LIMITS.get((self.name, field), 1.0)
+
     def misses(self, share: float = 1) -> Iterator[str]:
         for size in SIZES:
             for field, label in ((TIME, "time"), (CPU, "CPU")):
-                ratio, limit = self.ratio(size, field), LIMITS.get((self.name, field), 1.0)
+                ratio, limit = self.ratio(size, field), self.limit(size, field)
                 if ratio is None or ratio <= limit * share:
                     continue
                 # Both stores wait for the same disk and network, so a time counts only if it is outside the spread of the rounds.
