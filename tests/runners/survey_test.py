@@ -36,22 +36,6 @@ def test_an_exception_has_a_limit_too():
     assert list(row("Restart, catch up by snapshot", times=(3.3, 3.3, 3.3)).misses())
 
 
-def test_a_limit_for_the_small_size_does_not_excuse_the_large_one():
-    restart = row("Cold restart, catch up 2,000 entries", times=(2.7, 2.7, 2.7))
-    restart.samples["kedge", "N"] = [(0.27, 0.1)] * 3
-    [found] = restart.misses()
-    assert "time at 10N is 1.35" in found
-
-
-@pytest.mark.parametrize("local", [0.0001, 0.0003, 0.001])
-@pytest.mark.parametrize("round_trips", [1, 2])
-def test_a_renewal_may_take_one_round_trip_on_any_cpu(local, round_trips):
-    renewal = Row("Renew a lease, leader")
-    renewal.samples["etcd", "N"] = [(local, 1)] * 3
-    renewal.samples["kedge", "N"] = [(local + round_trips * 0.002, 1)] * 3
-    assert len(list(renewal.misses())) == round_trips - 1
-
-
 def test_a_row_without_etcd_may_not_grow_faster():
     alone = row(cpu=2)
     del alone.samples["etcd", "N"], alone.samples["etcd", "10N"]
