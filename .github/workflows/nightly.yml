@@ -1,4 +1,4 @@
-# The suites of `make prove` that draw new seeds or run under a sanitizer. The benchmarks need a quiet machine, which a shared runner is not.
+# Most suites of `make prove` that draw new seeds or run under a sanitizer. The benchmarks need a quiet machine, which a shared runner is not.
 name: Nightly
 on:
   schedule:

@@ -127,6 +127,36 @@ def test_a_suite_whose_sources_change_meanwhile_records_nothing():
     prove("--status", "undoes", "edits", status=1, shows=["0 passed, 2 not passed"])
 
 
+def test_a_file_that_was_moved_away_and_back_records_nothing():
+    edit_table("touch new", "mv .gitignore build/aside && mv build/aside .gitignore")
+    prove("edits", status=1, shows=["changed during edits: .gitignore"])
+
+
+def test_a_row_that_is_edited_before_its_turn_records_no_pass():
+    edit_table("touch new", "sed -i 's/^    . -e build.fixed . ;;/    true ;;/' tests/suites")
+    edit_table("alone) # pair 1m\n    ;;", "later) # pair 1m\n    [ -e build/fixed ] ;;")
+    commit()
+    check_equal("ran", prove("edits", "later", status=1), ["edits", "later"])
+    subprocess.run(["git", "checkout", "tests/suites"], check=True)
+    prove("--status", "later", status=1, shows=["not run later"])
+
+
+@pytest.mark.parametrize("log", ["prove.log", "nohup.out"])
+def test_a_log_in_the_checkout_is_no_source(log):
+    subprocess.run(f"tests/prove first fails >{log}", shell=True, check=False)
+    prove("--status", "first", "fails", status=1, shows=["passed first", "FAILED fails"])
+
+
+def test_a_file_of_results_among_the_sources_is_refused():
+    check_equal("ran", prove("--results=results.txt", "first", status=1, shows=["results.txt counts as a source"]), [])
+
+
+def test_a_failure_survives_a_closed_pipe():
+    edit_table("[ -e build/fixed ] ;;", "timeout 60 sh -c 'until [ -e build/closed ]; do sleep 0.1; done'; false ;;")
+    subprocess.run("tests/prove fails | { head -1; exec <&-; touch build/closed; }", shell=True, check=False)
+    prove("--status", "fails", status=1, shows=["FAILED fails"])
+
+
 def test_a_failure_survives_a_touched_file_and_another_file_of_results():
     edit_table("touch -d '1 hour' .gitignore", "[ -e build/fixed ] || ! touch -d '1 hour' .gitignore")
     prove("undoes", status=1)
