@@ -198,6 +198,21 @@ static void take_fingerprint(struct token_key *key)
     OPENSSL_free(der);
 }
 
+/* The FIPS provider loads a short key, and refuses it only when it is used. */
+static bool openssl_accepts(const struct token_key *key)
+{
+    const char *digest = key->method->digest;
+    if (key->method->family == HS) {
+        uint8_t out[EVP_MAX_MD_SIZE] = {0};
+        return HMAC(EVP_get_digestbyname(digest), key->secret.data, (int)key->secret.len, out, 0, out, NULL) != NULL;
+    }
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    int accepted = key->can_sign ? EVP_DigestSignInit_ex(context, NULL, digest, NULL, NULL, key->pair, NULL)
+                                 : EVP_DigestVerifyInit_ex(context, NULL, digest, NULL, NULL, key->pair, NULL);
+    EVP_MD_CTX_free(context);
+    return accepted == 1;
+}
+
 struct token_key *token_key_open(const char *method, const char *public_file, const char *private_file,
                                  struct arena *arena, const char **reason)
 {
@@ -216,6 +231,12 @@ struct token_key *token_key_open(const char *method, const char *public_file, co
         key->can_sign = true;
     } else {
         *reason = open_pair(key, public_file, private_file, arena);
+    }
+    if (*reason == NULL && !openssl_accepts(key)) {
+        *reason = arena_printf(arena,
+                               "OpenSSL refuses the key in %s; in FIPS mode, use a secret of 14 bytes or more, "
+                               "or an RSA key of 2048 bits or more",
+                               key->can_sign ? private_file : public_file);
     }
     if (*reason != NULL) {
         token_key_free(key);

@@ -255,6 +255,10 @@ static int validate(struct object_credentials *c, const struct credentials_keys 
         return credentials_refuse(c, ERR_INVALID, "the %s contains white space or a non-ASCII character",
                                   is_one_word(keys->id) ? "session token" : "access key ID");
     }
+    if (!object_can_sign(keys->secret)) {
+        return credentials_refuse(
+            c, ERR_INVALID, "OpenSSL refuses the secret access key; in FIPS mode, use one of 10 characters or more");
+    }
     return strpbrk(keys->secret, "\r\n") == NULL
                ? 0
                : credentials_refuse(c, ERR_INVALID, "the secret access key contains a line break");

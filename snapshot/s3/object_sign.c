@@ -71,6 +71,16 @@ static void sign(uint8_t key[HASH_BYTES], size_t key_len, const uint8_t *from, c
     memcpy(key, out, sizeof out);
 }
 
+bool object_can_sign(const char *secret)
+{
+    uint8_t out[HASH_BYTES] = {0};
+    struct buffer first = {0};
+    buffer_printf(&first, "AWS4%s", secret);
+    bool accepted = HMAC(EVP_sha256(), first.data, (int)first.len, out, 0, out, NULL) != NULL;
+    buffer_free(&first);
+    return accepted;
+}
+
 /* Derives the signing key for the day, region and service, and signs `text` with it. */
 static void sign_text(const struct object_signed *r, const struct object_key *key, const char *day, const char *text,
                       char out[OBJECT_HASH_HEX])

@@ -38,6 +38,9 @@ void object_query(struct buffer *out, struct object_pair *parameters, size_t cou
 /* SHA-256 in hex. */
 void object_hash(struct bytes content, char out[OBJECT_HASH_HEX]);
 
+/* False if OpenSSL refuses to sign with this secret, as its FIPS provider does with a short one. */
+bool object_can_sign(const char *secret);
+
 /* Appends the request's header lines except Host: the given ones, x-amz-date, x-amz-content-sha256, the token, and the
  * Authorization header that signs them. */
 void object_sign(const struct object_signed *request, const struct object_key *key, struct buffer *lines);

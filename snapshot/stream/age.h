@@ -39,6 +39,8 @@ struct age_keys {
     uint8_t file_key[AGE_FILE_KEY_BYTES];
 };
 
+/* NULL, or why OpenSSL cannot do age's cryptography. The parsers below then fail with that text. */
+const char *age_unavailable(void);
 /* A new key pair, as age-keygen prints it. Both strings are in the arena. */
 void age_key_generate(struct arena *arena, const char **identity, const char **recipient);
 /* The public key of an identity, in the arena. */

@@ -3,8 +3,24 @@
 
 #include "base/check.h"
 #include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
+
+const char *age_unavailable(void)
+{
+    EVP_CIPHER *cipher = EVP_CIPHER_fetch(NULL, "ChaCha20-Poly1305", NULL);
+    EVP_KEYEXCH *exchange = EVP_KEYEXCH_fetch(NULL, "X25519", NULL);
+    bool available = cipher != NULL && exchange != NULL;
+    EVP_KEYEXCH_free(exchange);
+    EVP_CIPHER_free(cipher);
+    if (available) {
+        return NULL;
+    }
+    ERR_clear_error();
+    return "backup encryption needs X25519 and ChaCha20-Poly1305, which OpenSSL does not provide in FIPS mode; see "
+           "SECURITY.md";
+}
 
 void age_random(uint8_t *out, size_t len)
 {

@@ -113,6 +113,9 @@ static bool is_of_use(const uint8_t recipient[AGE_KEY_BYTES])
 const char *age_recipients_parse(struct arena *arena, const char *text, struct age_recipients *out)
 {
     *out = (struct age_recipients){0};
+    if (age_unavailable() != NULL) {
+        return age_unavailable();
+    }
     for (size_t at = 0;;) {
         const char *p = text + at;
         size_t len = strcspn(p, ",");
@@ -136,6 +139,9 @@ const char *age_recipients_parse(struct arena *arena, const char *text, struct a
 const char *age_identities_parse(struct arena *arena, struct bytes text, struct age_keys *out)
 {
     *out = (struct age_keys){0};
+    if (age_unavailable() != NULL) {
+        return age_unavailable();
+    }
     for (size_t line = 1; text.len > 0; line++) {
         const uint8_t *end = memchr(text.data, '\n', text.len);
         size_t all = end == NULL ? text.len : (size_t)(end - text.data), len = all;

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/net/tls/tls_impl.h"
 #include "base/os/clock.h"
+#include <openssl/err.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,10 +13,11 @@
 
 /* Go's defaults, in Go's order (tls.md "Protocol"). */
 #define SUITES_13 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
-#define GROUPS "X25519:P-256:P-384:P-521"
+#define NIST_GROUPS "P-256:P-384:P-521"
+#define GROUPS "X25519:" NIST_GROUPS
 /* "?" skips a group that the provider lacks, "*" makes a client send a key share, and a server prefers the groups before
  * "/" even at the cost of a round trip. The second share saves that round trip with older servers. */
-#define POST_QUANTUM_GROUPS "?*X25519MLKEM768:?SecP256r1MLKEM768:?SecP384r1MLKEM1024/*" GROUPS
+#define HYBRID_GROUPS "?*X25519MLKEM768:?SecP256r1MLKEM768:?SecP384r1MLKEM1024/*"
 #define POST_QUANTUM_VERSION 0x30500000UL /* of the loaded library, which may be newer than the headers */
 #define SIGNATURES                                                                                                     \
     "RSA-PSS+SHA256:ECDSA+SHA256:ed25519:RSA-PSS+SHA384:RSA-PSS+SHA512:RSA+SHA256:RSA+SHA384:RSA+SHA512:"              \
@@ -41,6 +43,16 @@ static int is_secure(const SSL *ssl, const SSL_CTX *context, int operation, int 
     return atomic_load(&default_is_secure)(ssl, context, operation, bits, nid, other, arg);
 }
 
+/* The FIPS provider has no X25519 for a key exchange of its own. */
+static void set_groups(SSL_CTX *context)
+{
+    bool hybrid = OpenSSL_version_num() >= POST_QUANTUM_VERSION;
+    if (SSL_CTX_set1_groups_list(context, hybrid ? HYBRID_GROUPS GROUPS : GROUPS) != 1) {
+        ERR_clear_error();
+        CHECK(SSL_CTX_set1_groups_list(context, hybrid ? HYBRID_GROUPS NIST_GROUPS : NIST_GROUPS) == 1);
+    }
+}
+
 static void configure(SSL_CTX *context, const struct tls_options *o)
 {
     struct buffer suites = {0};
@@ -60,8 +72,7 @@ static void configure(SSL_CTX *context, const struct tls_options *o)
     buffer_append(&suites, "", 1);
     SSL_CTX_set_cipher_list(context, (const char *)suites.data); /* if no suite is left, only TLS 1.3 works */
     buffer_free(&suites);
-    CHECK((OpenSSL_version_num() >= POST_QUANTUM_VERSION ? SSL_CTX_set1_groups_list(context, POST_QUANTUM_GROUPS)
-                                                         : SSL_CTX_set1_groups_list(context, GROUPS)) == 1);
+    set_groups(context);
     CHECK(SSL_CTX_set1_sigalgs_list(context, SIGNATURES) == 1);
     CHECK(SSL_CTX_set1_client_sigalgs_list(context, SIGNATURES) == 1);
     if (o->server) {

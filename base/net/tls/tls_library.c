@@ -76,6 +76,11 @@ static void make_library(void)
     if (OpenSSL_version_num() >= VERSION_THAT_REMEMBERS) {
         return;
     }
+    /* A context of our own would bypass a configuration that selects another provider, as FIPS mode does. */
+    OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CONFIG, NULL);
+    if (EVP_default_properties_is_fips_enabled(NULL) || !OSSL_PROVIDER_available(NULL, "default")) {
+        return;
+    }
     whole = OSSL_PROVIDER_load(NULL, "default");
     library = OSSL_LIB_CTX_new();
     CHECK(whole != NULL && library != NULL, "OpenSSL has no default provider");

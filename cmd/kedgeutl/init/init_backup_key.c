@@ -5,6 +5,10 @@
 
 const char *init_backup_key_recipient(struct init *init)
 {
+    if (age_unavailable() != NULL) {
+        init_fail(init, "cannot set backup-encrypt: %s", age_unavailable());
+        return "";
+    }
     const char *identity = init_tree_read(&init->tree, ".", INIT_BACKUP_KEY), *recipient;
     if (identity != NULL) {
         struct age_keys keys = {0};
@@ -87,7 +91,7 @@ static const char *recipients_of(struct init *init, const struct init_member *me
 void init_backup_key_check(struct init *init, const struct init_member *found, const struct init_member *member)
 {
     const char *recipients = recipients_of(init, member);
-    if (*recipients == '\0') {
+    if (*recipients == '\0' || age_unavailable() != NULL) {
         return;
     }
     const char *identities = init_tree_read(&init->tree, ".", INIT_BACKUP_KEY);
