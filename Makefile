@@ -433,7 +433,7 @@ deb: ## a Debian package: build/kedge_VERSION_ARCHITECTURE.deb (needs dpkg-dev)
 
 ARCHES ?= amd64 arm64
 .PHONY: dist
-dist: ## a release in build/dist/: static archives, Debian packages, checksums; ARCHES=amd64 for one architecture
+dist: ## a release in build/dist/: archives, packages, SBOMs, checksums; ARCHES=amd64; SIGNING_KEY=ID
 	+@MAKE='$(MAKE)' CFLAGS='$(CFLAGS)' deploy/dist/build $(ARCHES)
 
 .PHONY: clean
