@@ -31,6 +31,10 @@ int identity_find(struct cli_call *call, const struct age_keys **out)
     if (file != stdin) {
         fclose(file);
     }
+    if (file == stdin && len == 0) {
+        return cli_fail(CLI_ERROR,
+                        "--identity -: standard input is empty; redirect the key's file to it, as in <backup-key.txt");
+    }
     struct age_keys *keys = arena_alloc(&call->arena, sizeof *keys);
     const char *error = len < sizeof text ? age_identities_parse(&call->arena, bytes_of(text, len), keys)
                                           : "the file is too large for an age identity (limit: 64 KiB)";

@@ -87,5 +87,9 @@ const char *restore_advice(struct cli_call *call, const struct restore_point *pa
     }
     const char *command = command_with(call, lineage);
     const char *secrets = strstr(command, REDACTED) != NULL ? "put your secrets in place of " REDACTED " and " : "";
-    return arena_printf(&call->arena, "\n%s\nTo use it, %srun:\n  %s", advice, secrets, command);
+    /* Without its redirection, the first prints Secrets, and the second waits for a key. */
+    const bool is_redirected = strstr(command, " --script") != NULL || strstr(command, " --identity=-") != NULL;
+    return arena_printf(&call->arena, "\n%s\n%sTo use it, %srun:\n  %s", advice,
+                        is_redirected ? "The command below needs the same host and redirections as yours.\n" : "",
+                        secrets, command);
 }

@@ -77,6 +77,21 @@ const struct backup_lineage *backup_successor(const struct backup_catalog *catal
     return successor_for(catalog, lineage, (struct backup_restore_goal){0});
 }
 
+const struct backup_lineage *backup_restore_that_left_out(const struct backup_catalog *catalog,
+                                                          const struct backup_lineage *lineage, int64_t revision)
+{
+    const struct backup_lineage *latest = NULL;
+    for (size_t i = 0; lineage != NULL && i < catalog->count; i++) {
+        const struct backup_lineage *child = &catalog->lineages[i];
+        if (child->about.origin == KV_LINEAGE_RESTORE && parent_of(catalog, child) == lineage &&
+            child->about.fork_revision < revision && took_place_of(child, lineage) &&
+            (latest == NULL || child->about.start_s > latest->about.start_s)) {
+            latest = child;
+        }
+    }
+    return latest;
+}
+
 static bool starts_after(const struct backup_lineage *lineage, struct backup_restore_goal aim)
 {
     return aim.time_s != 0 ? aim.time_s < lineage->about.start_s
@@ -313,6 +328,29 @@ static bool plan_by_time(const struct choosing *c, struct backup_plan *out)
     return true;
 }
 
+/* For a time that no lineage covers, no choice would help. Returns the error that names the nearest point, or NULL. */
+static const char *refuse_uncovered_time(const struct choosing *c)
+{
+    const struct backup_restore_goal aim = c->request->aim;
+    const struct backup_lineage *nearest = NULL;
+    for (size_t i = 0; aim.time_s != 0 && i < c->catalog->count; i++) {
+        const struct backup_lineage *lineage = &c->catalog->lineages[i];
+        if (covers_time(c, lineage)) {
+            return NULL;
+        }
+        if (lineage->end.time_s < aim.time_s && (nearest == NULL || lineage->end.time_s > nearest->end.time_s)) {
+            nearest = lineage;
+        }
+    }
+    struct backup_plan unused = {0};
+    const char *error = nearest == NULL ? NULL : backup_plan_make(c->arena, nearest, NULL, aim, false, &unused);
+    if (error == NULL) {
+        return NULL;
+    }
+    return arena_printf(c->arena, "%s\nNo other lineage covers that time either:%s", error,
+                        backup_choices_text(c->arena, c->catalog));
+}
+
 static const char *follow_ancestry(const struct choosing *c, struct backup_plan *out)
 {
     const struct backup_catalog *catalog = c->catalog;
@@ -333,7 +371,11 @@ static const char *follow_ancestry(const struct choosing *c, struct backup_plan 
         return NULL;
     }
     if (answer == NULL || (!agreed && !CANARY(NEWEST_LINEAGE_WINS))) {
-        *out = (struct backup_plan){.needs_lineage = true};
+        const char *uncovered = refuse_uncovered_time(c);
+        *out = (struct backup_plan){.needs_lineage = uncovered == NULL};
+        if (uncovered != NULL) {
+            return uncovered;
+        }
         return arena_printf(c->arena,
                             "the destination holds backups of several clusters or lineages, so the request is "
                             "ambiguous. Choose one:%s",

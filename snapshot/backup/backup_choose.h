@@ -39,6 +39,11 @@ const struct backup_lineage *backup_successor(const struct backup_catalog *catal
 /* Whether the lineage took over from its parent, even at an earlier revision, and none has taken over from it. */
 bool backup_is_current(const struct backup_catalog *catalog, const struct backup_lineage *lineage);
 
+/* The lineage of the latest restore from `lineage` that ended before `revision` and took its place; NULL if there is none,
+ * or if `lineage` is NULL. */
+const struct backup_lineage *backup_restore_that_left_out(const struct backup_catalog *catalog,
+                                                          const struct backup_lineage *lineage, int64_t revision);
+
 /* The times that the WAL archive can restore, of a lineage and of its ancestors until their children started. Sets *out
  * to disjoint spans in ascending order, in the arena, and returns their number. */
 size_t backup_archived_spans(struct arena *arena, const struct backup_catalog *catalog,

@@ -115,6 +115,10 @@ static const char *refuse(const struct planning *p)
                                    point_text(p, backup_reach(p->lineage, backup).end));
         }
     }
+    if (p->only == NULL && p->lineage->segment_count > 0 && !reaches(p->lineage->end, p->aim)) {
+        later = arena_printf(
+            p->arena, "%s. If that lineage's members still run, try again after their --backup-log interval", later);
+    }
     return arena_printf(p->arena,
                         "cannot restore to %s: no backup or archived WAL of lineage %" PRIx64 " covers it%s%s",
                         point_text(p, (struct backup_point){p->aim.index, p->aim.revision, p->aim.time_s}),

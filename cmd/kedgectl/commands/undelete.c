@@ -251,7 +251,9 @@ int verb_undelete(struct cli_call *call)
         status = session_end(&u.session, status);
     }
     if (status != CLI_OK && cli_bool(call, "script") && !u.printed_objects && !isatty(STDOUT_FILENO)) {
-        puts("exit 1"); /* an empty script would succeed */
+        /* An empty script would succeed. */
+        puts("echo 'kedgectl undelete failed, so this script restores nothing. Fix its error, and write the script "
+             "again.' >&2\nexit 1");
     }
     return status;
 }

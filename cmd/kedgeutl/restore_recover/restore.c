@@ -31,21 +31,6 @@ const char commands_cluster_restore_about[] =
     "The member's old data moves to the directory damaged in its data directory. The cluster keeps its ID, every\n"
     "member gets a new one, and the revision is bumped. The command refuses while the other members have a quorum.";
 
-/* The old data of a member that was down or lagging lacks writes that the cluster acknowledged. */
-static void print_better_undo(const struct site *site, const char *where, const struct restore_point *past)
-{
-    const struct old_data *old = &site->old;
-    const struct backup_lineage *own = backup_catalog_lineage(&past->destination.catalog, old->lineage);
-    if (own == NULL || own->end.index <= old->last.index || own->end.revision <= old->revision) {
-        return;
-    }
-    printf("That returns to this member's old data, which ends before the backups (revision %" PRId64 ").\n"
-           "To keep their later writes, run this instead: kedgeutl restore --require-majority%s --lineage %" PRIx64
-           "%s %s\n",
-           own->end.revision, site->config_flags, old->lineage, past->keys != NULL ? " --identity KEY_FILE" : "",
-           shell_quote(site->arena, where));
-}
-
 static const char *describe_own_loss(const struct site *site, const struct restore_point *past,
                                      const struct takeover *t)
 {
@@ -70,6 +55,17 @@ static const char *describe_own_loss(const struct site *site, const struct resto
     return "";
 }
 
+/* The old data of a member that was down or lagging lacks writes that the cluster acknowledged. Returns the lineage
+ * that has them, or NULL. */
+static const struct backup_lineage *lineage_ahead(const struct old_data *old, const struct restore_point *past)
+{
+    const struct backup_lineage *own = backup_catalog_lineage(&past->destination.catalog, old->lineage);
+    if (own == NULL || own->end.index <= old->last.index || own->end.revision <= old->revision) {
+        return NULL;
+    }
+    return own;
+}
+
 static void print_undo(const struct site *site, const char *where, const struct restore_point *past,
                        const struct takeover *t)
 {
@@ -77,13 +73,36 @@ static void print_undo(const struct site *site, const char *where, const struct 
         printf("\nThe old data is in %s.\n", t->old_dir);
         return;
     }
+    printf("\nEach member keeps its old data. If this one was down or behind, another has more in its directory "
+           "damaged.\n");
+    const char *purpose = "To undo the restore, stop all members and";
+    const struct backup_lineage *ahead = lineage_ahead(&site->old, past);
+    if (ahead != NULL) {
+        printf("This member's old data ends before the backups (revision %" PRId64 ").\n"
+               "%s run: kedgeutl restore --require-majority%s --lineage %" PRIx64 "%s %s\n",
+               ahead->end.revision, purpose, site->config_flags, ahead->about.id,
+               past->keys != NULL ? " --identity KEY_FILE" : "", shell_quote(site->arena, where));
+        if (past->keys != NULL) {
+            printf("KEY_FILE is the backup key's file, or - for standard input.\n");
+        }
+        purpose = "To return to this member's old data instead, which loses acknowledged writes,";
+    }
     const char *wal = takeover_old_wal_dir(site, t);
-    printf(
-        "\nEach member keeps its old data. If this one was down or behind, another has more in its directory damaged.\n"
-        "To undo the restore, stop all members and run: kedgeutl restore --require-majority%s %s%s%s\n",
-        site->config_flags, shell_quote(site->arena, t->old_dir), wal != NULL ? " --source-wal-dir " : "",
-        wal != NULL ? shell_quote(site->arena, wal) : "");
-    print_better_undo(site, where, past);
+    printf("%s run: kedgeutl restore --require-majority%s %s%s%s\n", purpose, site->config_flags,
+           shell_quote(site->arena, t->old_dir), wal != NULL ? " --source-wal-dir " : "",
+           wal != NULL ? shell_quote(site->arena, wal) : "");
+}
+
+/* A time between an earlier restore's point and that restore has the very writes that it was meant to drop. */
+static void warn_of_returning_writes(const struct site *site, const struct restore_point *past, int64_t revision)
+{
+    const struct backup_lineage *earlier =
+        backup_restore_that_left_out(&past->destination.catalog, past->plan.lineage, revision);
+    if (earlier != NULL) {
+        fprintf(stderr,
+                "Warning: this state has writes after revision %" PRId64 ", which the restore of %s left out.\n",
+                earlier->about.fork_revision, backup_time_text(site->arena, earlier->about.start_s));
+    }
 }
 
 static void print_report(const struct site *site, const char *where, const struct restore_point *past,
@@ -91,6 +110,7 @@ static void print_report(const struct site *site, const char *where, const struc
 {
     const char *own_loss = describe_own_loss(site, past, t);
     takeover_print_warnings(site, t);
+    warn_of_returning_writes(site, past, t->result.source_revision);
     printf("%s %s.\n", t->source.dry_run ? "Would restore" : "Restored",
            restore_point_describe(site->arena, past, t->result.source_revision));
     takeover_print_loss(site, t, own_loss);

@@ -5,6 +5,7 @@ import os
 import shlex
 import shutil
 import time
+from pathlib import Path
 
 import pytest
 
@@ -144,3 +145,23 @@ def test_a_second_restore_of_a_cluster():
     done(m1, *shlex.split(command_in(result, lineage))[1:])
     cluster.start(m1)
     check_equal("the keys", cluster.keys(m1), ["a", "b"])
+
+
+def test_a_restore_says_that_it_brings_back_what_an_earlier_one_left_out():
+    cluster = backed_up(InitCluster())
+    m1 = cluster.members[0]
+    revision = cluster.put("bad")
+    cluster.wait_archived(revision)
+    cluster.kill()
+    restore = ("restore", f"--identity={cluster.key}")
+    done(m1, *restore, f"--revision={revision - 1}")
+    cluster.start(m1)
+    cluster.back_up()
+    cluster.kill()
+    first = refused(m1, "is recommended", *restore).errors.split("restore from ")[1].split()[0]
+    for aim, warns in ((revision, True), (revision - 1, False)):
+        result = m1.tool(*restore, f"--revision={aim}", f"--lineage={first}", "--dry-run")
+        check_equal(f"the warning in {result}", (result.status, "which the restore of" in result.errors), (0, warns))
+
+    refused(m1, "standard input is empty", "restore", "--identity=-")
+    check_fails(m1.tool("restore", "--identity=-", stdin=Path(cluster.key).read_text()), "needs the same host and redirections")

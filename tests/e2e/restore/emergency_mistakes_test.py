@@ -136,7 +136,7 @@ def test_the_undo_on_a_member_that_was_behind_keeps_the_later_writes(cluster, m1
     cluster.kill()
     out = done(m1, "restore", f"--revision={early}", f"--identity={cluster.key}")
     check("ends before the backups" in out, out)
-    command = shlex.split(out.split("instead: kedgeutl ")[1].splitlines()[0].replace("KEY_FILE", cluster.key))
+    command = shlex.split(out.split("To undo the restore, stop all members and run: kedgeutl ")[1].splitlines()[0].replace("KEY_FILE", cluster.key))
     result = run(KEDGEUTL, *command)
     check_equal(f"the undo: {result}", result.status, 0)
     cluster.start(m1, cluster.members[1])

@@ -26,6 +26,7 @@ from harness.tally import check, check_equal
 pytestmark = [pytest.mark.quick, pytest.mark.exposed]
 
 SHOP = "--namespace=shop"
+FAILING_SCRIPT = "echo 'kedgectl undelete failed, so this script restores nothing. Fix its error, and write the script again.' >&2\nexit 1\n"
 
 
 def namespace(*meta):
@@ -181,7 +182,7 @@ def test_objects_that_cannot_be_decoded_are_listed():
         check(text in result.errors, f"wanted {text!r}: {result.errors}")
     check_equal("allowed", names(undelete(m, SHOP, "--allow-incomplete"), 1), ["shop", "child", "newer", "newer-status"])
     result = undelete(m, SHOP, "--script")
-    check_equal("a script that fails without the Secret", (result.status, result.out), (1, "exit 1\n"))
+    check_equal("a script that fails without the Secret", (result.status, result.out), (1, FAILING_SCRIPT))
 
     for args, text in ((["--namespace="], "lowercase"), (["--namespace=a/b"], "lowercase"), ([SHOP, "key"], "not both"),
                        ([SHOP, "--prefix"], "not both"), ([SHOP, "--dry-run"], "only prints"), ([SHOP, "--force"], "only prints"),
@@ -219,7 +220,7 @@ def test_one_object_or_one_resource_is_selected():
     refused(m, ["--resource=widgets.example.org", f"--revision={last}"], "was not deleted")
     refused(m, [SHOP, "--resource=crd"], "cluster-scoped")
     result = undelete(m, "key", "--script")
-    check(result.status != 0 and "for Kubernetes objects" in result.errors and result.out == "exit 1\n", result)
+    check(result.status != 0 and "for Kubernetes objects" in result.errors and result.out == FAILING_SCRIPT, result)
 
 
 def test_a_job_that_finished_after_the_chosen_revision_does_not_run_again():

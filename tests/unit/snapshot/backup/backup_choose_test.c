@@ -326,8 +326,18 @@ static void test_a_point_in_two_lineages_or_in_none_gets_no_recommendation(void 
     fork_production(f, KV_LINEAGE_RESTORE, 12, HERE);
     expect_advice(f, at_revision(15), 0, "");
     expect_advice(f, at_revision(31), 0, "");
-    expect_advice(f, at_second(500), 0, "");
     expect_advice(f, (struct backup_request){.aim.index = 30}, 0, "");
+}
+
+static void test_a_time_in_no_lineage_gets_the_nearest_point(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 12, HERE);
+    expect_refusal(f, at_second(500), "lineage b2 covers it; the nearest earlier point is 2026-11-23T12:01:50Z");
+    assert_false(f->plan.needs_lineage);
+    restore_again(f, CHILD, 25);
+    expect_refusal(f, at_second(150), "lineage b2 covers it; the nearest earlier point is 2026-11-23T12:01:50Z");
+    expect_refusal(f, at_second(50), "try again after their --backup-log interval");
 }
 
 static void test_the_later_of_two_restores_of_one_parent_is_recommended(void **state)
@@ -412,6 +422,7 @@ int main(void)
         TEST(test_a_second_bump_goes_past_the_first),
         TEST(test_a_chain_of_restores_gets_a_recommendation),
         TEST(test_a_point_in_two_lineages_or_in_none_gets_no_recommendation),
+        TEST(test_a_time_in_no_lineage_gets_the_nearest_point),
         TEST(test_the_later_of_two_restores_of_one_parent_is_recommended),
         TEST(test_siblings_that_ran_at_the_same_time_get_no_recommendation),
         TEST(test_a_cluster_on_other_addresses_gets_no_recommendation),
