@@ -2,6 +2,7 @@
  * proxy. */
 #include "base/cli/env_sanitize.h"
 #include "base/log.h"
+#include "base/os/openssl_setup.h"
 #include "base/os/standard_fds.h"
 #include "base/sanitizer.h"
 #include "base/violation.h"
@@ -51,6 +52,7 @@ int main(int argc, char **argv)
 {
     struct config config;
     standard_fds_open();
+    openssl_setup();
     repair_restart_remember(argc, argv);
     log_never_wait();
     violations_tolerate();

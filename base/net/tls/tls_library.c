@@ -77,7 +77,6 @@ static void make_library(void)
         return;
     }
     /* A context of our own would bypass a configuration that selects another provider, as FIPS mode does. */
-    OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CONFIG, NULL);
     if (EVP_default_properties_is_fips_enabled(NULL) || !OSSL_PROVIDER_available(NULL, "default")) {
         return;
     }

@@ -67,6 +67,7 @@ def test_tls_offers_only_approved_algorithms(fips, authority):
     member = Member(*server_flags(authority), scheme="https")
     member.environment = fips
     member.start()
+    check('"fips":true' in member.output(1000), "the member does not log that it is in FIPS mode")
     identity = ["-cert", authority.path("server.crt"), "-key", authority.path("server.key")]
     for port in (member.port, member.peer_port):
         for offer, accepted in (("-groups P-256", True), ("-tls1_2", True), ("-groups X25519", False),
@@ -134,3 +135,15 @@ def test_short_keys_are_refused(fips, tmp_path, stack):
     stack.callback(store.close)
     variables = buckets.environment(store, **buckets.keys(secret="short"), **fips)
     check_refused(kedgeutl("backup", "list", f"s3://{buckets.BUCKET}/prod", env=variables), "secret access key")
+
+
+@pytest.mark.parametrize("fault", ["no module settings", "no module"])
+def test_a_broken_configuration_stops_every_program(fips, tmp_path, fault):
+    if fault == "no module":
+        fips["OPENSSL_MODULES"] = str(tmp_path)
+    else:
+        (tmp_path / "fipsmodule.cnf").unlink()
+    variables = programs.environment(**fips)
+    for result in (start_and_exit(fips, tmp_path), kedgeutl("init", tmp_path / "prod", "m1=10.0.0.1", env=variables),
+                   programs.kedgectl("get", "key", endpoints=f"https://127.0.0.1:{free_port()}", env=variables)):
+        check(result.status == 1 and "OpenSSL's configuration" in result.errors, result)
