@@ -92,9 +92,8 @@ static void write_line(struct arena *arena, const struct config *c)
     const int64_t retention = c->auto_compaction_period_ns + c->auto_compaction_revisions;
     log_info(
         "starting an etcd server", log_str("etcd-version", VERSION_ETCD), log_str("kedge-version", VERSION_KEDGE),
-        log_str("git-sha", version_commit()), log_bool("fips", EVP_default_properties_is_fips_enabled(NULL) == 1),
-        log_bool("member-initialized", initialized), log_str("name", c->name), log_str("data-dir", c->data_dir),
-        log_str("wal-dir", c->wal_dir), log_str("wal-dir-dedicated", c->wal_dir),
+        log_str("git-sha", version_commit()), log_bool("member-initialized", initialized), log_str("name", c->name),
+        log_str("data-dir", c->data_dir), log_str("wal-dir", c->wal_dir), log_str("wal-dir-dedicated", c->wal_dir),
         log_str("member-dir", arena_printf(arena, "%s/member", c->data_dir)),
         log_bool("force-new-cluster", c->force_new_cluster),
         log_duration("heartbeat-interval", c->heartbeat_interval_ms * NS_PER_MS),
@@ -137,4 +136,7 @@ void log_settings(const struct config *config)
     struct arena arena = {0};
     write_line(&arena, config);
     arena_free(&arena);
+    if (EVP_default_properties_is_fips_enabled(NULL) == 1) {
+        log_info("OpenSSL is in FIPS mode", log_str("openssl-version", OpenSSL_version(OPENSSL_VERSION_STRING)));
+    }
 }

@@ -67,7 +67,7 @@ def test_tls_offers_only_approved_algorithms(fips, authority):
     member = Member(*server_flags(authority), scheme="https")
     member.environment = fips
     member.start()
-    check('"fips":true' in member.output(1000), "the member does not log that it is in FIPS mode")
+    check("OpenSSL is in FIPS mode" in member.output(1000), "the member does not log that it is in FIPS mode")
     identity = ["-cert", authority.path("server.crt"), "-key", authority.path("server.key")]
     for port in (member.port, member.peer_port):
         for offer, accepted in (("-groups P-256", True), ("-tls1_2", True), ("-groups X25519", False),
