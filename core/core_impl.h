@@ -385,8 +385,9 @@ bool join_quota_holds_promotion(const struct core *core);
 void fence_init(struct core *core);
 void fence_slice(struct core *core);
 bool fence_is_new_cluster(const struct core *core);
-bool fence_caught_up(
-    const struct core *core); /* this member is listed, and has applied the commit index that it started with */
+bool fence_may_be_new_cluster(const struct core *core); /* only the rest of the replay will tell */
+/* This member is listed, and has applied the commit index that it started with. */
+bool fence_caught_up(const struct core *core);
 bool fence_holds_clients(const struct core *core);
 int64_t fence_note_write(struct core *core); /* a client write enters the log; returns the new write time */
 void fence_free(struct core *core);

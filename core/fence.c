@@ -80,11 +80,21 @@ bool fence_caught_up(const struct core *core)
 
 /* No member has published anything, so there is no history ID yet that would keep the members of an older cluster away. A
  * database from etcd 3.5 may lack the client URLs too, but it has a cluster version. */
-bool fence_is_new_cluster(const struct core *core)
+static bool looks_new(const struct core *core)
 {
     const struct kv_lineage *lineage = kv_lineage(core->kv);
-    return core->fence.history == 0 && lineage->id == 0 && fence_caught_up(core) && kv_has_never_served(core->kv) &&
+    return core->fence.history == 0 && lineage->id == 0 && kv_has_never_served(core->kv) &&
            (kv_cluster_version(core->kv) == NULL || lineage->origin == KV_LINEAGE_RESTORE);
+}
+
+bool fence_is_new_cluster(const struct core *core)
+{
+    return looks_new(core) && fence_caught_up(core);
+}
+
+bool fence_may_be_new_cluster(const struct core *core)
+{
+    return core->applied < core->fence.start_commit && looks_new(core);
 }
 
 static void filed(struct core_job *job)

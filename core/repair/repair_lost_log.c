@@ -277,6 +277,10 @@ bool repair_lost_log_admits(struct core *core, const struct raft_message *messag
         ask_members(core, message->from); /* drop the message for now; the peer sends it again */
         return false;
     }
+    if (core->env->damaged != NULL && fence_may_be_new_cluster(core) && !peer->checked &&
+        implies_history(core, peer, message)) {
+        return false; /* asking is too early, because the rest of the log may have this member's client URLs */
+    }
     const bool leads_new_cluster = core->leader == core->config.member_id && fence_is_new_cluster(core);
     return !leads_new_cluster || !comes_from_older_history(core, message);
 }

@@ -78,20 +78,26 @@ static bool follows_the_first_election(const struct raft_message *message)
     return message->type == RAFT_MSG_APPEND && message->index + message->entry_count > 4;
 }
 
-/* Their logs are past the bootstrap entries, but no history ID keeps the survivor away yet. */
-static void test_founders_that_lost_their_disks_stop_even_after_their_first_election(void **state)
+/* Their logs are then past the bootstrap entries, but no history ID keeps the survivor away yet. */
+static void bootstrap_again_until_the_first_election(size_t first, size_t second, size_t survivor)
 {
-    (void)state;
-    const size_t first = start(3, REPAIR), second = (first + 1) % 3, survivor = (first + 2) % 3;
     cluster_fixture_advance(&c, 500);
     c.drop = follows_the_first_election;
     lose_disk(first);
+    c.beds[first].backend_held = true; /* so that a restart replays the log */
     cluster_fixture_isolate(&c, survivor, true);
     lose_disk(second);
     cluster_fixture_isolate(&c, survivor, true);
     cluster_fixture_advance(&c, 5000);
     assert_true(core_raft_status(c.beds[first].core).last_index >= 4);
     assert_true(core_raft_status(c.beds[second].core).last_index >= 4);
+}
+
+static void test_founders_that_lost_their_disks_stop_even_after_their_first_election(void **state)
+{
+    (void)state;
+    const size_t first = start(3, REPAIR), second = (first + 1) % 3, survivor = (first + 2) % 3;
+    bootstrap_again_until_the_first_election(first, second, survivor);
     restart(first);
     restart(second);
     cluster_fixture_isolate(&c, survivor, false);
@@ -99,6 +105,24 @@ static void test_founders_that_lost_their_disks_stop_even_after_their_first_elec
     assert_int_equal(reported[first].damage[CORE_DAMAGE_LOST_ENTRIES], 1);
     assert_int_equal(reported[second].damage[CORE_DAMAGE_LOST_ENTRIES], 1);
     assert_int_equal(cluster_fixture_leader(&c), CLUSTER_FIXTURE_NONE);
+}
+
+/* On a slow disk, a message can arrive before the member has applied its log again. */
+static void test_such_a_founder_does_not_vote_while_it_replays_its_log(void **state)
+{
+    (void)state;
+    const size_t first = start(3, REPAIR), second = (first + 1) % 3, survivor = (first + 2) % 3;
+    bootstrap_again_until_the_first_election(first, second, survivor);
+    restart(first);
+    struct core *core = c.beds[first].core;
+    const struct raft_status before = core_raft_status(core);
+    core_step(core, &(struct raft_message){.type = RAFT_MSG_VOTE,
+                                           .from = survivor + 1,
+                                           .to = first + 1,
+                                           .term = before.term + 1,
+                                           .index = core_raft_status(c.beds[survivor].core).last_index,
+                                           .log_term = before.term});
+    assert_int_equal(core_raft_status(core).term, before.term);
 }
 
 /* A member that published its client URLs too early would take its next start for a second bootstrap. */
@@ -471,6 +495,7 @@ int main(void)
         cmocka_unit_test_teardown(test_a_leader_that_contradicts_a_committed_entry_is_not_followed, finish),
         cmocka_unit_test_teardown(test_a_founder_that_lost_its_disk_during_an_outage_elects_nobody, finish),
         cmocka_unit_test_teardown(test_founders_that_lost_their_disks_stop_even_after_their_first_election, finish),
+        cmocka_unit_test_teardown(test_such_a_founder_does_not_vote_while_it_replays_its_log, finish),
         cmocka_unit_test_teardown(test_a_crash_at_any_moment_of_a_bootstrap_is_no_second_bootstrap, finish),
         cmocka_unit_test_teardown(test_a_database_without_client_urls_is_no_second_bootstrap, finish),
         cmocka_unit_test_teardown(test_an_ordinary_bootstrap_asks_nobody, finish),
