@@ -10,7 +10,7 @@
 /* The oldest minor version whose members can share a cluster with this program. */
 #define VERSION_OLDEST_MINOR 5
 /* kedge's own version. The programs, the manual pages and the release files all take it from this line. */
-#define VERSION_KEDGE "0.4.0-dev"
+#define VERSION_KEDGE "0.4.0"
 
 /* The first 12 digits of the commit, with "-dirty" if the sources were modified, or "unknown". A static string. */
 const char *version_commit(void);

@@ -5,5 +5,5 @@ type: application
 keywords: [etcd, raft, key-value]
 kubeVersion: ">=1.27.0-0"
 # `make dist` fails unless both equal the version in base/version.h.
-version: 0.4.0-dev
-appVersion: "0.4.0-dev"
+version: 0.4.0
+appVersion: "0.4.0"
