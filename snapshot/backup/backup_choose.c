@@ -156,7 +156,8 @@ static const struct backup_lineage *last_of_succession(const struct backup_catal
     return roots == 1 ? last : NULL;
 }
 
-bool backup_is_current(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
+/* Whether the lineage took over from its parent, even at an earlier revision, and none has taken over from it. */
+static bool has_taken_over(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
 {
     const struct backup_lineage *parent = parent_of(catalog, lineage);
     for (const struct backup_lineage *other = catalog->lineages; other < catalog->lineages + catalog->count; other++) {
@@ -167,6 +168,27 @@ bool backup_is_current(const struct backup_catalog *catalog, const struct backup
         }
     }
     return parent != NULL && follows(lineage, parent);
+}
+
+/* A descendant's later files prove nothing by themselves, because it may be a drill beside a running cluster. */
+static bool outlives(const struct backup_catalog *catalog, const struct backup_lineage *other,
+                     const struct backup_lineage *lineage)
+{
+    const bool is_later = other->end.time_s > lineage->end.time_s;
+    if (parent_of(catalog, other) == lineage) {
+        return follows(other, lineage) || (is_later && !kept_running(other, lineage));
+    }
+    return is_later && backup_are_related(catalog, other, lineage) && !descends_from(catalog, other, lineage);
+}
+
+bool backup_is_current(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
+{
+    for (const struct backup_lineage *other = catalog->lineages; other < catalog->lineages + catalog->count; other++) {
+        if (outlives(catalog, other, lineage)) {
+            return has_taken_over(catalog, lineage);
+        }
+    }
+    return backup_lineage_newest_good(lineage) != NULL || has_taken_over(catalog, lineage);
 }
 
 static const struct backup_lineage *root_of(const struct backup_catalog *catalog, const struct backup_lineage *lineage)

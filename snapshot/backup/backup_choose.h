@@ -36,7 +36,7 @@ uint64_t backup_recommend(struct arena *arena, const struct backup_catalog *cata
 /* The lineage that has replaced this one; NULL = it is a head. */
 const struct backup_lineage *backup_successor(const struct backup_catalog *catalog,
                                               const struct backup_lineage *lineage);
-/* Whether the lineage took over from its parent, even at an earlier revision, and none has taken over from it. */
+/* Whether the lineage may be a running cluster's: it was the last to take over, or no related lineage has outlived it. */
 bool backup_is_current(const struct backup_catalog *catalog, const struct backup_lineage *lineage);
 
 /* The lineage of the latest restore from `lineage` that ended before `revision` and took its place; NULL if there is none,

@@ -95,13 +95,12 @@ static int check_request(struct cli_call *call, const struct backup_catalog *cat
                         ". Pass --keep to keep some, or --force to remove all",
                         lineage->about.id, lineage->cluster_id);
     }
-    /* Without this lineage, a restore would silently use the parent's data. */
+    /* Without this lineage, a restore would silently use another one's older data. */
     if (backup_is_current(catalog, lineage) && !cli_bool(call, "force")) {
         return cli_fail(CLI_ERROR,
-                        "lineage %" PRIx64 " has replaced lineage %" PRIx64
-                        " and has the latest backups of its cluster. "
-                        "Pass --keep to keep some, or --force to remove all",
-                        lineage->about.id, lineage->about.parent);
+                        "lineage %" PRIx64 " may have the latest backups of cluster %" PRIx64
+                        ". Pass --keep to keep some, or --force to remove all",
+                        lineage->about.id, lineage->cluster_id);
     }
     return CLI_OK;
 }

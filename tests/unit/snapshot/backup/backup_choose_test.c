@@ -352,6 +352,40 @@ static void test_the_later_of_two_restores_of_one_parent_is_recommended(void **s
     assert_false(backup_is_current(catalog, backup_catalog_lineage(catalog, PRODUCTION)));
 }
 
+static bool is_current(struct fixture *f, uint64_t id)
+{
+    choose(f, latest);
+    return backup_is_current(&f->catalog, backup_catalog_lineage(&f->catalog, id));
+}
+
+static void test_a_restore_from_a_snapshot_file_is_current_without_a_parent(void **state)
+{
+    struct fixture *f = *state;
+    add_backup(f, 10, 10);
+    f->writer.lineage = (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_RESTORE, .start_s = NOON + 100};
+    add_backup(f, 30, 110);
+    assert_true(is_current(f, CHILD));
+    assert_false(is_current(f, PRODUCTION));
+}
+
+static void test_production_stays_current_beside_a_drill(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 12, ELSEWHERE);
+    assert_true(is_current(f, CHILD)); /* it may be a move to other hosts */
+    add_segment(f, 21, 25, 105);
+    assert_true(is_current(f, PRODUCTION));
+    add_segment(f, 26, 30, 120);
+    assert_true(is_current(f, PRODUCTION));
+    assert_false(is_current(f, CHILD));
+}
+
+static void test_a_cluster_that_moved_to_other_hosts_is_not_current(void **state)
+{
+    fork_production(*state, KV_LINEAGE_RESTORE, 12, ELSEWHERE);
+    assert_false(is_current(*state, PRODUCTION));
+}
+
 static void test_siblings_that_ran_at_the_same_time_get_no_recommendation(void **state)
 {
     struct fixture *f = *state;
@@ -424,6 +458,9 @@ int main(void)
         TEST(test_a_point_in_two_lineages_or_in_none_gets_no_recommendation),
         TEST(test_a_time_in_no_lineage_gets_the_nearest_point),
         TEST(test_the_later_of_two_restores_of_one_parent_is_recommended),
+        TEST(test_a_restore_from_a_snapshot_file_is_current_without_a_parent),
+        TEST(test_production_stays_current_beside_a_drill),
+        TEST(test_a_cluster_that_moved_to_other_hosts_is_not_current),
         TEST(test_siblings_that_ran_at_the_same_time_get_no_recommendation),
         TEST(test_a_cluster_on_other_addresses_gets_no_recommendation),
         TEST(test_a_parent_that_keeps_running_prevents_a_recommendation),
