@@ -1,6 +1,7 @@
 /* Finds deleted keys in the history of the running cluster. Only --at needs kedge; the rest uses etcd's API. */
 #include "base/os/clock.h"
 #include "base/text/human.h"
+#include "base/text/redact.h"
 #include "cmd/kedgectl/undelete/undelete.h"
 #include "grpc/insight.pb-c.h"
 #include <inttypes.h>
@@ -125,6 +126,37 @@ int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, und
         start = replay.compacted + 1;
     }
     return CLI_OK;
+}
+
+struct later_deletion {
+    const struct undelete_keys *keys;
+    int64_t revision;
+};
+
+static void take_later_deletion(void *arg, struct bytes key, int64_t revision)
+{
+    struct later_deletion *later = arg;
+    const struct undelete_key *chosen = undelete_find(later->keys, key);
+    if (chosen != NULL && chosen->state == UNDELETE_MISSING) {
+        later->revision = revision;
+    }
+}
+
+int undelete_check_later_deletions(struct undelete *u, int64_t backup_end)
+{
+    struct later_deletion later = {.keys = &u->keys};
+    int64_t current, compacted;
+    int status = undelete_current_revision(u, &current);
+    if (status == CLI_OK) {
+        status = undelete_visit_deletions(u, backup_end + 1, current, take_later_deletion, &later, &compacted);
+    }
+    if (status != CLI_OK || later.revision == 0) {
+        return status;
+    }
+    return cli_fail(CLI_ERROR,
+                    "%s was deleted again at revision %" PRId64 ", after the end of %s. To undo that deletion, omit "
+                    "--from. To undo the earlier one, pass --revision %" PRId64,
+                    u->range, later.revision, redact_url(u->arena, u->from), u->revision);
 }
 
 static int fail_no_deletion(const struct undelete *u, int64_t compacted)

@@ -221,6 +221,22 @@ def test_from_a_snapshot_file():
     check_equal("the keys", contents(m, b"f/"), {key: (key + b"\0\n", 0) for key in (b"f/a", b"f/b", b"f/c")})
 
 
+def test_a_backup_does_not_hide_a_later_deletion():
+    m = server()
+    file = os.path.join(m.folder, "snapshot.db")
+    args = ["f/", "--prefix", f"--from={file}"]
+    old = put(m, b"f/a", b"old")
+    delete(m, b"f/a")
+    said(m, "snapshot", "save", file)
+    put(m, b"f/other", b"")
+    delete(m, b"f/other")
+    check_equal("beside another key's deletion", report(m, *args, "--dry-run")["restored"], [b"f/a"])
+    put(m, b"f/a", b"new")
+    delete(m, b"f/a")
+    refused(m, args, "deleted again", "omit --from", f"--revision {old}")
+    check_equal("the keys", contents(m, b"f/"), {})
+
+
 def test_from_backups_that_compacted_the_deletion(directory):
     m = server(f"--backup-dir={directory}", "--backup-keep=all")
     args = ["d/", "--prefix", f"--from={directory}"]

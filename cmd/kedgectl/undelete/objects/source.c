@@ -245,6 +245,17 @@ int source_get(const struct object_source *s, const struct source_key *k, int64_
     return CLI_OK;
 }
 
+int source_check_later_deletions(const struct object_source *s, const struct source_key *k)
+{
+    struct undelete *u = s->u;
+    if (!s->is_backup || s->offline || k->versions == NULL || k->versions->created != 0) {
+        return CLI_OK;
+    }
+    u->keys.count = 0;
+    undelete_add(&u->keys, (struct undelete_key){.key = k->key});
+    return undelete_check_later_deletions(u, s->end);
+}
+
 int source_list(struct object_source *s)
 {
     if (!s->is_backup) {

@@ -198,8 +198,9 @@ static int choose_for_object(const struct object_source *s, const struct source_
                         "  --revision %" PRId64 "  for its state at the end of the backup",
                         u->range, redact_url(u->arena, u->from), u->revision, s->end);
     }
+    status = source_check_later_deletions(s, k);
     const int64_t earlier = k->last_deletion <= u->revision ? k->last_deletion : k->previous_deletion;
-    if (earlier != 0) {
+    if (status == CLI_OK && earlier != 0) {
         const char *flags;
         status = flags_to_undo(s, k, earlier, &flags);
         fprintf(stderr, "Warning: %s was deleted more than once. To undo the previous deletion instead, pass %s\n",
@@ -214,7 +215,8 @@ static int choose_for_resource(const struct object_source *s, struct object_id s
     struct undelete *u = s->u;
     const struct source_key *latest = NULL;
     int64_t first = INT64_MAX, last = 0;
-    int status = find_deletion(s, source_find(s, resource_definition_of(u->arena, selection)), &u->revision);
+    const struct source_key *crd = source_find(s, resource_definition_of(u->arena, selection));
+    int status = find_deletion(s, crd, &u->revision);
     for (const struct source_key *k = s->keys; k != NULL; k = k->next) {
         const int64_t deletion = outlives_backup(k) ? s->end + 1 : k->last_deletion;
         if (deletion != 0 && resource_matches(selection, k->id)) {
@@ -223,8 +225,11 @@ static int choose_for_resource(const struct object_source *s, struct object_id s
             last = deletion > last ? deletion : last;
         }
     }
-    if (status != CLI_OK || u->revision != 0) {
+    if (status != CLI_OK) {
         return status;
+    }
+    if (u->revision != 0) {
+        return source_check_later_deletions(s, crd);
     }
     if (latest == NULL) {
         return fail_no_deletion(s);
@@ -241,7 +246,7 @@ static int choose_for_resource(const struct object_source *s, struct object_id s
     if (status == CLI_OK && u->revision == s->end) {
         warn_end_of_backup(u);
     }
-    return status;
+    return status != CLI_OK ? status : source_check_later_deletions(s, latest);
 }
 
 int target_find(const struct object_source *s, struct object_id *selection)
