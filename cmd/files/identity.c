@@ -24,6 +24,10 @@ int identity_find(struct cli_call *call, const struct age_keys **out)
         return cli_fail(CLI_ERROR, "--identity takes the name of a file, not the key itself. To pass the key on "
                                    "standard input, use --identity=-");
     }
+    if (file == NULL && errno == ENOENT) {
+        return cli_fail(CLI_ERROR, "--identity %s: %s. To send the key from another machine, use --identity - <FILE",
+                        path, strerror(ENOENT));
+    }
     size_t len = file == NULL ? 0 : fread(text, 1, sizeof text, file);
     if (file == NULL || ferror(file)) {
         return cli_fail(CLI_ERROR, "--identity %s: %s", path, strerror(errno));

@@ -126,7 +126,11 @@ static void check_absent_members(struct report *report)
     struct member_set members = view_select(view, is_down);
     if (members.count > 0) {
         const char *advice = network_advice(view, members);
-        report_finding(report, FINDING_MEMBER_DOWN, members, absence(view, members, "not answering"),
+        const char *text = absence(view, members, "not answering");
+        if (view->leader != 0 && view->voters == 1) { /* as after a recovery */
+            text = view_printf(view, "%s The cluster has only one voter.", text);
+        }
+        report_finding(report, FINDING_MEMBER_DOWN, members, text,
                        advice != NULL ? advice : "check the member's log, and start it");
     }
     members = view_select(view, is_not_started);

@@ -706,6 +706,15 @@ static void test_the_advice_has_the_commands_to_keep_either_history(void **state
     expect_advice("member add 'it'\\''s; c' --peer-urls", true);
 }
 
+static void test_a_recovered_cluster_says_that_it_has_one_voter(void **state)
+{
+    (void)state;
+    members[B].learner = members[C].learner = true;
+    lose(B, CAUSE(NOT_LISTENING));
+    lose(C, CAUSE(NOT_LISTENING));
+    expect("member-down/warning/bc", "The cluster has only one voter.");
+}
+
 static void test_a_learner_is_no_part_of_a_quorum(void **state)
 {
     (void)state;
@@ -1116,6 +1125,7 @@ int main(void)
         cmocka_unit_test_setup(test_the_caller_finds_histories_that_do_not_know_of_each_other, set_up),
         cmocka_unit_test_setup(test_voters_are_compared_only_at_a_common_index, set_up),
         cmocka_unit_test_setup(test_the_advice_has_the_commands_to_keep_either_history, set_up),
+        cmocka_unit_test_setup(test_a_recovered_cluster_says_that_it_has_one_voter, set_up),
         cmocka_unit_test_setup(test_a_learner_is_no_part_of_a_quorum, set_up),
         cmocka_unit_test_setup(test_all_findings_are_reported_most_severe_first, set_up),
         cmocka_unit_test_setup(test_nobody_is_told_to_start_a_running_member, set_up),
