@@ -69,6 +69,8 @@ static int read_records(struct reading *r, struct backend *db)
     error = kv_lineage_read(read, &lineage);
     old->lineage = lineage.id;
     old->history = lineage.history;
+    old->parent_lineage = lineage.parent;
+    old->fork_revision = lineage.fork_revision;
     error = error != 0 ? error : backend_scan(read, BACKEND_MEMBERS, bytes_str(""), take_member, r);
     backend_read_end(read);
     return error;
@@ -138,6 +140,11 @@ void old_data_read(struct arena *arena, const char *data_dir, const char *wal_di
         read_received(arena, out);
     }
     read_wal(out);
+}
+
+bool old_data_is_unused_restore(const struct old_data *old)
+{
+    return old->lineage == 0 && old->fork_revision != 0 && old->last.term <= 1;
 }
 
 void old_data_free(struct old_data *old)

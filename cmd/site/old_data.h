@@ -11,6 +11,8 @@ struct old_data {
     struct member_files files;
     const char *problem; /* why the database cannot be read; NULL if it can */
     uint64_t cluster_id, lineage, history;
+    uint64_t parent_lineage; /* these two are the lineage's origin; a restore sets them before its lineage has an ID */
+    int64_t fork_revision;
     int64_t revision; /* of the database, which may lack the last writes */
     struct kv_member *members;
     size_t member_count;
@@ -21,6 +23,8 @@ struct old_data {
 
 /* wal_dir: "" = the usual one. Strings are in the arena. */
 void old_data_read(struct arena *arena, const char *data_dir, const char *wal_dir, struct old_data *out);
+/* Whether the data is from a restore whose cluster has never elected a leader. */
+bool old_data_is_unused_restore(const struct old_data *old);
 void old_data_free(struct old_data *old);
 
 #endif

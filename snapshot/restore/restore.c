@@ -287,9 +287,13 @@ static int write_directory(struct snapshot_restore *r)
     for (size_t i = 0; i < sizeof r->log.marks / sizeof r->log.marks[0] && error == 0; i++) {
         error = snapshot_build_add(r->build, &r->log.marks[i]);
     }
+    int64_t fork_revision = r->result.source_revision;
+    if (r->config.fork_revision != 0 && r->config.fork_revision < fork_revision) {
+        fork_revision = r->config.fork_revision;
+    }
     const struct kv_lineage lineage = {.origin = KV_LINEAGE_RESTORE,
                                        .parent = r->config.parent_lineage,
-                                       .fork_revision = r->result.source_revision,
+                                       .fork_revision = fork_revision,
                                        .fingerprint = r->result.fingerprint,
                                        .history = r->config.takeover != NULL ? r->config.takeover->history : 0};
     const struct backend_op row = kv_lineage_row(&lineage, &r->log.arena);

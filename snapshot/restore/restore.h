@@ -76,6 +76,7 @@ struct snapshot_restore_config {
     bool no_leases; /* drop leases but keep their keys, for inspecting old data */
 
     uint64_t parent_lineage; /* the backup's lineage (kv/cluster/lineage.h); 0 = unknown */
+    int64_t fork_revision;   /* the last revision that the source shares with that lineage; 0 = the restored one */
 
     bool no_keys; /* skip counting keys, which takes memory per key */
     bool dry_run; /* only verify; the fields below are ignored */

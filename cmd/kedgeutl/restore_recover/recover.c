@@ -218,8 +218,8 @@ static const char *recover(const struct comparison *c)
 {
     struct site *site = c->site;
     struct scratch scratch = {.arena = site->arena, .parent = site->config.data_dir};
-    struct takeover t = {
-        .source = {.parent_lineage = site->old.lineage}, .revision = site->old.revision, .dismisses = true};
+    struct takeover t = {.dismisses = true};
+    takeover_note_source(&t, &site->old);
     takeover_note_backups(site, &t, &c->destination.catalog);
     const char *error = scratch_make(&scratch);
     if (error == NULL) {

@@ -73,6 +73,12 @@ static void print_undo(const struct site *site, const char *where, const struct 
         printf("\nThe old data is in %s.\n", t->old_dir);
         return;
     }
+    if (old_data_is_unused_restore(&site->old)) {
+        printf("\nThis member's old data is from an earlier restore that never served, so it cannot undo this one.\n"
+               "To undo both, stop all members. On another member's host, run kedgeutl restore --require-majority\n"
+               "with the newest directory in damaged. Without such a host, use the earlier restore's undo command.\n");
+        return;
+    }
     printf("\nEach member keeps its old data. If this one was down or behind, another has more in its directory "
            "damaged.\n");
     const char *purpose = "To undo the restore, stop all members and";
@@ -132,8 +138,7 @@ static void describe_data_dir(struct cli_call *call, const char *where, const ch
 {
     struct old_data source;
     old_data_read(&call->arena, where, wal_dir, &source);
-    t->source.parent_lineage = source.lineage;
-    t->revision = source.revision;
+    takeover_note_source(t, &source);
     old_data_free(&source);
 }
 

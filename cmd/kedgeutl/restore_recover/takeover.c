@@ -172,6 +172,16 @@ static uint64_t choose_cluster_id(const struct site *site, const struct takeover
                                                 : ids_cluster(founders, config->initial_member_count);
 }
 
+void takeover_note_source(struct takeover *t, const struct old_data *source)
+{
+    t->revision = source->revision;
+    t->source.parent_lineage = source->lineage;
+    if (old_data_is_unused_restore(source)) { /* it has started no lineage, so the new one takes its place */
+        t->source.parent_lineage = source->parent_lineage;
+        t->source.fork_revision = source->fork_revision;
+    }
+}
+
 void takeover_note_backups(const struct site *site, struct takeover *t, const struct backup_catalog *catalog)
 {
     for (size_t i = 0; i < catalog->count; i++) {

@@ -10,7 +10,7 @@
 
 struct takeover {
     /* Set by the caller. */
-    struct snapshot_restore_config source; /* only the fields that describe the input, parent_lineage and dry_run */
+    struct snapshot_restore_config source; /* only the fields that describe the input and its lineage, and dry_run */
     const struct backup_manifest *backup;  /* NULL if the source has no manifest */
     int64_t revision;                      /* of the source, or a lower one; 0 = unknown */
     bool requires_majority;
@@ -35,6 +35,8 @@ struct takeover {
 const char *takeover_obstacle(const struct site *site);
 /* NULL, or an error if an interrupted takeover has moved the old data away, but has not put the new data in place. */
 const char *takeover_interruption(const struct site *site);
+/* For a source that is a member's data. */
+void takeover_note_source(struct takeover *takeover, const struct old_data *source);
 /* Makes the revisions continue above all those in these backups, and notes their members. */
 void takeover_note_backups(const struct site *site, struct takeover *takeover, const struct backup_catalog *catalog);
 /* Returns NULL or the error. */

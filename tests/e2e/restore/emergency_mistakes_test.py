@@ -1,5 +1,6 @@
 """An operator works from outdated files, or on the wrong member. No such mistake may cost the data of a cluster."""
 
+import json
 import re
 import shlex
 import shutil
@@ -12,7 +13,7 @@ import pytest
 from harness.init_cluster import InitCluster, done, refused
 from harness.ports import free_port
 from harness.programs import KEDGEUTL, run
-from harness.subjects.restore import backed_up, list_only_itself, pending, send, wait_logged
+from harness.subjects.restore import MAJORITY, backed_up, list_only_itself, pending, send, start_in_order, wait_logged
 from harness.tally import check, check_equal, wait_for
 
 pytestmark = pytest.mark.slow("each scenario starts a cluster")
@@ -141,6 +142,28 @@ def test_the_undo_on_a_member_that_was_behind_keeps_the_later_writes(cluster, m1
     check_equal(f"the undo: {result}", result.status, 0)
     cluster.start(m1, cluster.members[1])
     check_equal("the keys", cluster.keys(m1), ["a", "b", "c"])
+
+
+def test_a_restore_of_a_restore_that_never_served_keeps_its_ancestry(cluster, m1, m2, m3):
+    def lineages():
+        return json.loads(run(KEDGEUTL, "backup", "list", cluster.backups, "-w", "json").out)["lineages"]
+
+    early = cluster.put("b")
+    cluster.wait_archived(cluster.put("c"))
+    cluster.kill()
+    [parent] = lineages()
+    done(m1, "restore", MAJORITY, f"--revision={early}", f"--identity={cluster.key}")
+    out = done(m1, "restore", MAJORITY, m1.data)
+    check("an earlier restore that never served" in out and "To undo the restore" not in out, out)
+    start_in_order(cluster, m1, ["a", "b"])
+    cluster.back_up()
+    [child] = [one for one in lineages() if one["id"] != parent["id"]]
+    check_equal("the origin", (child["parent"], child["forkRevision"]), (parent["id"], early))
+    errors = refused(m1, "ambiguous", "restore", "--dry-run", f"--identity={cluster.key}").errors
+    check(f"Lineage {child['id']} is recommended" in errors, errors)
+    cluster.kill()
+    done(m2, "restore", MAJORITY, max(Path(m2.data, "damaged").glob("*Z*")))  # the printed way to undo both
+    start_in_order(cluster, m2, ["a", "b", "c"])
 
 
 def test_a_restore_during_a_replacement_keeps_the_member(cluster, m1, m2, m3):
