@@ -170,15 +170,33 @@ static bool has_taken_over(const struct backup_catalog *catalog, const struct ba
     return parent != NULL && follows(lineage, parent);
 }
 
-/* A descendant's later files prove nothing by themselves, because it may be a drill beside a running cluster. */
+static const struct backup_lineage *root_of(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
+{
+    for (size_t i = 0; i < catalog->count && parent_of(catalog, lineage) != NULL; i++) {
+        lineage = parent_of(catalog, lineage);
+    }
+    return lineage;
+}
+
+/* Later files alone prove nothing, because they may be from a drill, or from a cluster that started empty by accident. */
 static bool outlives(const struct backup_catalog *catalog, const struct backup_lineage *other,
                      const struct backup_lineage *lineage)
 {
-    const bool is_later = other->end.time_s > lineage->end.time_s;
-    if (parent_of(catalog, other) == lineage) {
-        return follows(other, lineage) || (is_later && !kept_running(other, lineage));
+    if (other == lineage || backup_lineage_newest_good(other) == NULL) {
+        return false;
     }
-    return is_later && backup_are_related(catalog, other, lineage) && !descends_from(catalog, other, lineage);
+    if (descends_from(catalog, other, lineage)) {
+        return parent_of(catalog, other) == lineage && follows(other, lineage);
+    }
+    if (descends_from(catalog, lineage, other)) {
+        return other->end.time_s > lineage->end.time_s;
+    }
+    const struct kv_lineage *root = &root_of(catalog, other)->about;
+    if (root->origin == KV_LINEAGE_BOOTSTRAP && root->start_s > lineage->about.start_s) {
+        return false;
+    }
+    return other->about.start_s > lineage->end.time_s && backup_are_related(catalog, other, lineage) &&
+           took_place_of(other, lineage);
 }
 
 bool backup_is_current(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
@@ -189,14 +207,6 @@ bool backup_is_current(const struct backup_catalog *catalog, const struct backup
         }
     }
     return backup_lineage_newest_good(lineage) != NULL || has_taken_over(catalog, lineage);
-}
-
-static const struct backup_lineage *root_of(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
-{
-    for (size_t i = 0; i < catalog->count && parent_of(catalog, lineage) != NULL; i++) {
-        lineage = parent_of(catalog, lineage);
-    }
-    return lineage;
 }
 
 bool backup_are_related(const struct backup_catalog *catalog, const struct backup_lineage *a,

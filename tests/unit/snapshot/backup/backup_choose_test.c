@@ -380,10 +380,43 @@ static void test_production_stays_current_beside_a_drill(void **state)
     assert_false(is_current(f, CHILD));
 }
 
-static void test_a_cluster_that_moved_to_other_hosts_is_not_current(void **state)
+/* A cluster that moved to other hosts looks the same. */
+static void test_idle_production_stays_current_beside_a_drill(void **state)
 {
     fork_production(*state, KV_LINEAGE_RESTORE, 12, ELSEWHERE);
-    assert_false(is_current(*state, PRODUCTION));
+    assert_true(is_current(*state, PRODUCTION));
+}
+
+static void test_production_stays_current_beside_a_drill_from_its_parent(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 12, "http://c:2380");
+    f->writer.cluster_id = 0xc3;
+    snprintf(f->writer.peer_urls, sizeof f->writer.peer_urls, ELSEWHERE);
+    restore_again(f, PRODUCTION, 11);
+    assert_true(is_current(f, CHILD));
+}
+
+static void test_lost_data_stays_current_beside_a_second_bootstrap(void **state)
+{
+    struct fixture *f = *state;
+    add_backup(f, 10, 10);
+    f->writer.lineage = (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_BOOTSTRAP, .start_s = NOON + 100};
+    add_backup(f, 1, 110);
+    assert_true(is_current(f, PRODUCTION));
+    restore_again(f, CHILD, 1);
+    assert_true(is_current(f, PRODUCTION));
+}
+
+static void test_copies_that_run_at_the_same_time_are_both_current(void **state)
+{
+    struct fixture *f = *state;
+    add_backup(f, 10, 105);
+    f->writer.lineage =
+        (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_DIVERGED, .parent = PRODUCTION, .start_s = NOON + 100};
+    add_backup(f, 30, 110);
+    assert_true(is_current(f, PRODUCTION));
+    assert_true(is_current(f, CHILD));
 }
 
 static void test_siblings_that_ran_at_the_same_time_get_no_recommendation(void **state)
@@ -460,7 +493,10 @@ int main(void)
         TEST(test_the_later_of_two_restores_of_one_parent_is_recommended),
         TEST(test_a_restore_from_a_snapshot_file_is_current_without_a_parent),
         TEST(test_production_stays_current_beside_a_drill),
-        TEST(test_a_cluster_that_moved_to_other_hosts_is_not_current),
+        TEST(test_idle_production_stays_current_beside_a_drill),
+        TEST(test_production_stays_current_beside_a_drill_from_its_parent),
+        TEST(test_lost_data_stays_current_beside_a_second_bootstrap),
+        TEST(test_copies_that_run_at_the_same_time_are_both_current),
         TEST(test_siblings_that_ran_at_the_same_time_get_no_recommendation),
         TEST(test_a_cluster_on_other_addresses_gets_no_recommendation),
         TEST(test_a_parent_that_keeps_running_prevents_a_recommendation),
