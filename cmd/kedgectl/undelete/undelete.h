@@ -57,7 +57,6 @@ static inline bool undelete_has_aim(const struct undelete *u)
 
 void undelete_add(struct undelete_keys *keys, struct undelete_key key);
 void undelete_sort(struct undelete_keys *keys);
-const struct undelete_key *undelete_find(const struct undelete_keys *keys, struct bytes key); /* NULL if absent */
 size_t undelete_count(const struct undelete_keys *keys, enum undelete_state state);
 /* The smallest key that is greater than this one. */
 struct bytes undelete_successor(struct arena *arena, struct bytes key);
@@ -84,8 +83,9 @@ int undelete_find_revision(struct undelete *u);
 typedef void undelete_deletion_visitor(void *arg, struct bytes key, int64_t revision);
 int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, undelete_deletion_visitor *visit,
                              void *arg, int64_t *compacted);
-/* Fails if the server's history has a deletion of a missing key after the end of the backup that has the chosen one. */
-int undelete_check_later_deletions(struct undelete *u, int64_t backup_end);
+/* Fails if the server's history has another latest deletion than a backup. A NULL filter accepts all keys of the range. */
+typedef bool undelete_key_filter(const void *arg, struct bytes key);
+int undelete_check_is_latest(struct undelete *u, int64_t deletion, undelete_key_filter *filter, const void *arg);
 /* Both set u->keys and the revisions. */
 int undelete_find_in_history(struct undelete *u);
 int undelete_find_in_backup(struct undelete *u);

@@ -281,12 +281,11 @@ int undelete_find_in_backup(struct undelete *u)
 {
     struct state state;
     int status = state_read(u, u->aim, &state);
-    const int64_t end = state.revision;
     if (status == CLI_OK) {
         status = undelete_has_aim(u) ? take_state(u, &state) : find_latest_deletion(u, &state);
     }
     if (status == CLI_OK && u->deleted_at != 0) {
-        status = undelete_check_later_deletions(u, end);
+        status = undelete_check_is_latest(u, u->deleted_at, NULL, NULL);
     }
     state_free(&state);
     return status;

@@ -128,35 +128,39 @@ int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, und
     return CLI_OK;
 }
 
-struct later_deletion {
-    const struct undelete_keys *keys;
+struct latest_deletion {
+    undelete_key_filter *filter;
+    const void *arg;
     int64_t revision;
 };
 
-static void take_later_deletion(void *arg, struct bytes key, int64_t revision)
+static void take_latest_deletion(void *arg, struct bytes key, int64_t revision)
 {
-    struct later_deletion *later = arg;
-    const struct undelete_key *chosen = undelete_find(later->keys, key);
-    if (chosen != NULL && chosen->state == UNDELETE_MISSING) {
-        later->revision = revision;
+    struct latest_deletion *latest = arg;
+    if (latest->filter == NULL || latest->filter(latest->arg, key)) {
+        latest->revision = revision;
     }
 }
 
-int undelete_check_later_deletions(struct undelete *u, int64_t backup_end)
+int undelete_check_is_latest(struct undelete *u, int64_t deletion, undelete_key_filter *filter, const void *arg)
 {
-    struct later_deletion later = {.keys = &u->keys};
-    int64_t current, compacted;
+    struct latest_deletion latest = {filter, arg, 0};
+    int64_t current = 0, compacted;
     int status = undelete_current_revision(u, &current);
     if (status == CLI_OK) {
-        status = undelete_visit_deletions(u, backup_end + 1, current, take_later_deletion, &later, &compacted);
+        status = undelete_visit_deletions(u, deletion, current, take_latest_deletion, &latest, &compacted);
     }
-    if (status != CLI_OK || later.revision == 0) {
+    /* After a restore without a bump, a later deletion can have a lower revision. */
+    if (status == CLI_OK && latest.revision == 0) {
+        status = undelete_visit_deletions(u, 1, current, take_latest_deletion, &latest, &compacted);
+    }
+    if (status != CLI_OK || latest.revision == 0 || latest.revision == deletion) {
         return status;
     }
     return cli_fail(CLI_ERROR,
-                    "%s was deleted again at revision %" PRId64 ", after the end of %s. To undo that deletion, omit "
-                    "--from. To undo the earlier one, pass --revision %" PRId64,
-                    u->range, later.revision, redact_url(u->arena, u->from), u->revision);
+                    "the cluster has another deletion for %s, at revision %" PRId64 ", which %s lacks. To undo that "
+                    "deletion, omit --from. To undo the one in the backup, pass --revision %" PRId64,
+                    u->range, latest.revision, redact_url(u->arena, u->from), u->revision);
 }
 
 static int fail_no_deletion(const struct undelete *u, int64_t compacted)

@@ -33,12 +33,6 @@ void undelete_sort(struct undelete_keys *keys)
     }
 }
 
-const struct undelete_key *undelete_find(const struct undelete_keys *keys, struct bytes key)
-{
-    const struct undelete_key wanted = {.key = key};
-    return keys->count == 0 ? NULL : bsearch(&wanted, keys->items, keys->count, sizeof *keys->items, by_key);
-}
-
 size_t undelete_count(const struct undelete_keys *keys, enum undelete_state state)
 {
     size_t count = 0;

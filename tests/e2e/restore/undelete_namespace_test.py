@@ -154,7 +154,7 @@ def test_the_point_in_time():
     check_equal("and from a backup", names(undelete(m, SHOP, again)), ["a", "b"])
     delete(m, b"/registry/namespaces/shop")
     refused(m, [SHOP, again], "created again", f"--revision {last}")
-    refused(m, [SHOP, after], "deleted again", "omit --from", f"--revision {last}")
+    refused(m, [SHOP, after], "another deletion", "omit --from", f"--revision {last}")
     check_equal("the earlier deletion", names(undelete(m, SHOP, after, f"--revision={last}")), ["shop", "a", "b"])
     check_equal("the latest deletion", names(undelete(m, SHOP)), ["shop"])
 

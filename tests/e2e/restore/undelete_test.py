@@ -228,13 +228,21 @@ def test_a_backup_does_not_hide_a_later_deletion():
     old = put(m, b"f/a", b"old")
     delete(m, b"f/a")
     said(m, "snapshot", "save", file)
+    put(m, b"g", b"")
+    delete(m, b"g")
+    check_equal("beside a deletion outside the range", report(m, *args, "--dry-run")["restored"], [b"f/a"])
     put(m, b"f/other", b"")
     delete(m, b"f/other")
-    check_equal("beside another key's deletion", report(m, *args, "--dry-run")["restored"], [b"f/a"])
+    refused(m, args, "another deletion", "omit --from", f"--revision {old}")
     put(m, b"f/a", b"new")
     delete(m, b"f/a")
-    refused(m, args, "deleted again", "omit --from", f"--revision {old}")
+    refused(m, args, "another deletion", "omit --from", f"--revision {old}")
     check_equal("the keys", contents(m, b"f/"), {})
+    repeated = server()  # uses the backup's revisions again, as a restore without a bump does
+    put(repeated, b"f/a", b"newest")
+    delete(repeated, b"f/a")
+    said(m, "snapshot", "save", file)
+    refused(repeated, args, "another deletion", "omit --from")
 
 
 def test_from_backups_that_compacted_the_deletion(directory):

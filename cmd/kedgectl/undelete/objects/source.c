@@ -245,15 +245,18 @@ int source_get(const struct object_source *s, const struct source_key *k, int64_
     return CLI_OK;
 }
 
-int source_check_later_deletions(const struct object_source *s, const struct source_key *k)
+static bool is_selected(const void *selection, struct bytes key)
 {
-    struct undelete *u = s->u;
+    struct object_id id;
+    return resource_parse_key(key, &id) && resource_matches(*(const struct object_id *)selection, id);
+}
+
+int source_check_is_latest(const struct object_source *s, const struct source_key *k, struct object_id selection)
+{
     if (!s->is_backup || s->offline || k->versions == NULL || k->versions->created != 0) {
         return CLI_OK;
     }
-    u->keys.count = 0;
-    undelete_add(&u->keys, (struct undelete_key){.key = k->key});
-    return undelete_check_later_deletions(u, s->end);
+    return undelete_check_is_latest(s->u, k->last_deletion, is_selected, &selection);
 }
 
 int source_list(struct object_source *s)

@@ -41,8 +41,8 @@ int source_open(struct object_source *s, struct undelete *u, struct object_id fo
 void source_close(struct object_source *s);
 struct source_key *source_find(const struct object_source *s, struct object_id id); /* NULL if it is not known */
 int source_get(const struct object_source *s, const struct source_key *k, int64_t revision, struct source_version *out);
-/* Fails if the cluster has deleted the key again since the end of the backup. */
-int source_check_later_deletions(const struct object_source *s, const struct source_key *k);
+/* Fails if a backup ends with this key deleted, but the cluster has another latest deletion in the selection. */
+int source_check_is_latest(const struct object_source *s, const struct source_key *k, struct object_id selection);
 /* Sets past.created of all keys. */
 int source_list(struct object_source *s);
 /* Reads the past and live values of the wanted keys. */

@@ -198,7 +198,7 @@ static int choose_for_object(const struct object_source *s, const struct source_
                         "  --revision %" PRId64 "  for its state at the end of the backup",
                         u->range, redact_url(u->arena, u->from), u->revision, s->end);
     }
-    status = source_check_later_deletions(s, k);
+    status = source_check_is_latest(s, k, k->id);
     const int64_t earlier = k->last_deletion <= u->revision ? k->last_deletion : k->previous_deletion;
     if (status == CLI_OK && earlier != 0) {
         const char *flags;
@@ -229,7 +229,7 @@ static int choose_for_resource(const struct object_source *s, struct object_id s
         return status;
     }
     if (u->revision != 0) {
-        return source_check_later_deletions(s, crd);
+        return source_check_is_latest(s, crd, crd->id);
     }
     if (latest == NULL) {
         return fail_no_deletion(s);
@@ -246,7 +246,7 @@ static int choose_for_resource(const struct object_source *s, struct object_id s
     if (status == CLI_OK && u->revision == s->end) {
         warn_end_of_backup(u);
     }
-    return status != CLI_OK ? status : source_check_later_deletions(s, latest);
+    return status != CLI_OK ? status : source_check_is_latest(s, latest, selection);
 }
 
 int target_find(const struct object_source *s, struct object_id *selection)
