@@ -35,7 +35,7 @@ static const char *describe_own_loss(const struct site *site, const struct resto
                                      const struct takeover *t)
 {
     const struct old_data *old = &site->old;
-    if (site->running || old->problem != NULL) {
+    if (site->running || old->problem != NULL || old_data_is_unused_restore(old)) {
         return "";
     }
     if (old->revision > t->result.source_revision) {

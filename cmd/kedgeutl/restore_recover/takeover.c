@@ -87,12 +87,13 @@ const char *takeover_obstacle(const struct site *site)
                             "cluster's data, stop %s first",
                             names, names);
     default:
-        return arena_printf(site->arena,
-                            "the cluster has a quorum without this member (%s), so nothing was changed. To repair only "
-                            "this member, run `kedgectl member replace %s` and start it. To restore the whole cluster, "
-                            "stop all members first",
-                            obstacle == OBSTACLE_LEADER ? printable(site->arena, found->leader_url) : names,
-                            shell_quote(site->arena, site->config.name));
+        return arena_printf(
+            site->arena,
+            "the cluster has a quorum without this member (%s), so nothing was changed. If this member's "
+            "data is intact, start it. If it is damaged, run `kedgectl member replace %s` first. To "
+            "restore the whole cluster, stop all members first",
+            obstacle == OBSTACLE_LEADER ? printable(site->arena, found->leader_url) : names,
+            shell_quote(site->arena, site->config.name));
     }
 }
 
@@ -328,6 +329,9 @@ const char *takeover_run(struct site *site, struct takeover *t)
     leave_out_learners(site, t, &config);
     const char *error = restore(site, t, &config), *old_dir = aside_path(site, config.aside);
     t->old_dir = access(old_dir, F_OK) == 0 ? old_dir : NULL;
+    if (config.fork_revision != 0 && config.fork_revision < t->result.source_revision) {
+        t->result.source_revision = config.fork_revision; /* the revisions above it are only an earlier bump */
+    }
     return error == NULL || t->old_dir == NULL
                ? error
                : arena_printf(site->arena, "%s. The old data has moved to %s", error, old_dir);

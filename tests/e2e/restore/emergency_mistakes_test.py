@@ -155,6 +155,7 @@ def test_a_restore_of_a_restore_that_never_served_keeps_its_ancestry(cluster, m1
     done(m1, "restore", MAJORITY, f"--revision={early}", f"--identity={cluster.key}")
     out = done(m1, "restore", MAJORITY, m1.data)
     check("an earlier restore that never served" in out and "To undo the restore" not in out, out)
+    check(f"Restored revision {early} " in out and "own data reaches" not in out, out)
     start_in_order(cluster, m1, ["a", "b"])
     cluster.back_up()
     [child] = [one for one in lineages() if one["id"] != parent["id"]]
