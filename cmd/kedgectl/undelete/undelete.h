@@ -92,6 +92,10 @@ int undelete_find_in_backup(struct undelete *u);
 struct restore_point;
 /* restore_point_reach for --from. */
 int undelete_reach(struct undelete *u, struct restore_point *past);
+/* The revision of the newest backup before the compaction of a state that was reached; 0 = there is none. */
+int64_t undelete_older_backup(const struct undelete *u, const struct restore_point *past, int64_t compacted);
+/* Each step back restores a backup. Without a limit, a misspelled name would go through all of them. */
+enum { UNDELETE_MAX_STEPS_BACK = 24 };
 
 /* Sets lease_lost of the missing keys. */
 int undelete_check_leases(struct undelete *u);

@@ -7,9 +7,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Each step back restores a backup. Without a limit, a misspelled key would go through all of them. */
-enum { MAX_STEPS_BACK = 24 };
-
 struct version {
     struct buffer value;
     int64_t created; /* 0 = there is no such version */
@@ -116,11 +113,14 @@ static void state_free(struct state *s)
     arena_free(&s->arena);
 }
 
-/* The revision of the lineage's newest good backup before this revision; 0 = there is none. */
-static int64_t backup_before(const struct backup_lineage *lineage, int64_t revision)
+int64_t undelete_older_backup(const struct undelete *u, const struct restore_point *past, int64_t compacted)
 {
-    for (size_t i = 0; lineage != NULL && i < lineage->backup_count; i++) {
-        if (backup_manifest_is_good(&lineage->backups[i]) && lineage->backups[i].revision < revision) {
+    const struct backup_lineage *lineage = past->plan.lineage;
+    if (lineage == NULL || cli_given(u->session.call, "backup")) {
+        return 0;
+    }
+    for (size_t i = 0; i < lineage->backup_count; i++) {
+        if (backup_manifest_is_good(&lineage->backups[i]) && lineage->backups[i].revision < compacted) {
             return lineage->backups[i].revision;
         }
     }
@@ -138,7 +138,7 @@ static int state_read(struct undelete *u, struct backup_restore_goal aim, struct
     status = status != CLI_OK ? status : restore_point_scan(u->session.call, &past, take_row, s, &facts);
     s->revision = past.at_revision != 0 ? past.at_revision : facts.revision;
     s->compacted = facts.compact_revision;
-    s->older_backup = cli_given(u->session.call, "backup") ? 0 : backup_before(past.plan.lineage, s->compacted);
+    s->older_backup = undelete_older_backup(u, &past, s->compacted);
     restore_point_end(&past);
     if (status == CLI_OK && s->revision > facts.revision) {
         return cli_fail(CLI_ERROR, "%s has no revision %" PRId64 ": it ends at revision %" PRId64,
@@ -252,7 +252,7 @@ static int find_latest_deletion(struct undelete *u, struct state *s)
             return fail_not_found(u, known, 0, 0, older != 0);
         }
         known = s->deleted_at;
-        if (older == 0 || step == MAX_STEPS_BACK) {
+        if (older == 0 || step == UNDELETE_MAX_STEPS_BACK) {
             return fail_not_found(u, known, s->compacted, newest, older != 0);
         }
         status = step_back(u, s, older);

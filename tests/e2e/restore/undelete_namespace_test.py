@@ -9,6 +9,7 @@ import pytest
 from harness import programs
 from harness.programs import said
 from harness.subjects import archive
+from harness.subjects.backup import wait_for_first_backup
 from harness.subjects.stored_objects import (
     DELETION_TIMESTAMP,
     custom,
@@ -21,7 +22,7 @@ from harness.subjects.stored_objects import (
     store,
 )
 from harness.subjects.undeleting import compact, delete, refused, server, undelete
-from harness.tally import check, check_equal
+from harness.tally import check, check_equal, wait_for
 
 pytestmark = [pytest.mark.quick, pytest.mark.exposed]
 
@@ -165,7 +166,70 @@ def test_a_compacted_revision_is_not_replaced_by_a_later_one():
     fill(m, objects)
     compact(m, delete_namespace(m, objects))
     refused(m, [SHOP], "compacted", "--from", "--at")
-    refused(m, [SHOP, snapshot(m, "compacted")], "the newest state", "before its deletion", "--at")
+    refused(m, [SHOP, snapshot(m, "compacted")], "before its deletion", "--at")
+
+
+def compact_and_back_up(m, revision=None):
+    """Compacts as Kubernetes does, at a revision that is no longer the latest."""
+    earlier = store(m, "configmaps/other/tick", custom("tick", "other"))
+    store(m, "configmaps/other/tick", custom("tick", "other"))
+    compact(m, revision or earlier)
+    said(m, "backup", "now")
+
+
+def with_backups(directory, *flags):
+    m = server(f"--backup-dir={directory}", "--backup-keep=all", *flags)
+    store(m, "namespaces/other", custom("other"))
+    if flags:  # the WAL archive starts with a backup
+        wait_for_first_backup(m)
+    return m, f"--from={directory}"
+
+
+@pytest.mark.parametrize("within_deletion", [False, True])
+def test_a_compacted_deletion_is_found_in_the_wal_archive(directory, within_deletion):
+    m, source = with_backups(directory, "--backup-log=1s")
+    objects = {"configmaps/shop/a": config_map("a"), "example.com/widgets/shop/top": custom("top", "shop")}
+    fill(m, objects)
+    began = delete_namespace(m, objects)
+    compact_and_back_up(m, began + 1 if within_deletion else None)
+
+    def found():
+        result = undelete(m, SHOP, source)
+        return result.status == 0 and result
+
+    for _ in range(2):
+        result = wait_for("the deletion in the WAL archive", found, pause=0.3)
+        check_equal("the objects", names(result), ["shop", "a", "top"])
+        check(f"from revision {began - 1} " in result.errors and "Warning" not in result.errors, result.errors)
+        compact_and_back_up(m)
+    wait_for("the last compaction in the WAL archive", found, pause=0.3)
+    for resource in ("widgets/top", "widgets"):
+        check_equal(resource, names(undelete(m, f"--resource={resource}", source)), ["shop", "top"])
+    refused(m, ["--namespace=shoop", source], "no deletion", "revisions 1 to", "Check the name")
+
+
+def test_a_compacted_deletion_is_undone_from_an_older_backup(directory):
+    m, source = with_backups(directory)
+    objects = {"configmaps/shop/a": config_map("a")}
+    last = fill(m, objects)
+    said(m, "backup", "now")
+    delete_namespace(m, objects)
+    for _ in range(2):
+        compact_and_back_up(m)
+    result = undelete(m, SHOP, source)
+    check_equal("the objects", names(result), ["shop", "a"])
+    check(f"revision {last}" in result.errors and "later changes are not included" in result.errors, result.errors)
+
+
+def test_an_older_backup_does_not_stand_in_for_a_later_deletion(directory):
+    m, source = with_backups(directory)
+    for name in ("first", "second"):
+        objects = {f"configmaps/shop/{name}": config_map(name)}
+        fill(m, objects)
+        began = delete_namespace(m, objects)
+        compact_and_back_up(m, began + 1 if name == "second" else 2)
+    compact(m, store(m, "configmaps/other/tick", custom("tick", "other")))
+    refused(m, [SHOP, source], "before its deletion", "--at")
 
 
 def test_objects_that_cannot_be_decoded_are_listed():

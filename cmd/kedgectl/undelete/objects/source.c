@@ -3,6 +3,7 @@
 
 #include "base/text/redact.h"
 #include "cmd/files/restore_point.h"
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -163,25 +164,37 @@ static void take_row(void *arg, int64_t revision, bool tombstone, const struct r
     } else if (!keep && k->versions != NULL && k->versions->created == row->create_revision) {
         return;
     }
-    struct source_version *v = arena_alloc(s->u->arena, sizeof *v);
+    struct source_version *v = arena_alloc(&s->versions, sizeof *v);
     *v = (struct source_version){
         .revision = revision, .created = tombstone ? 0 : row->create_revision, .older = k->versions};
-    v->value = keep ? arena_copy(s->u->arena, row->value) : bytes_str("");
+    v->value = keep ? arena_copy(&s->versions, row->value) : bytes_str("");
     k->versions = v;
+}
+
+static int scan(struct object_source *s, struct restore_point *past)
+{
+    struct kv_validation_facts facts = {0};
+    const int status = restore_point_scan(s->u->session.call, past, take_row, s, &facts);
+    s->compacted = facts.compact_revision > 1 ? facts.compact_revision : 1;
+    s->end = past->at_revision != 0 ? past->at_revision : facts.revision;
+    if (!undelete_has_aim(s->u) && s->steps_back < UNDELETE_MAX_STEPS_BACK) {
+        s->older_backup = undelete_older_backup(s->u, past, s->compacted);
+    }
+    return status;
 }
 
 static int read_backup(struct object_source *s)
 {
     struct undelete *u = s->u;
     struct restore_point past = {.aim = u->aim};
-    struct kv_validation_facts facts = {0};
     int status = undelete_reach(u, &past);
     const int64_t chosen = past.at_revision;
     past.at_revision = 0; /* later changes show which work has finished */
-    status = status != CLI_OK ? status : restore_point_scan(u->session.call, &past, take_row, s, &facts);
+    if (status == CLI_OK) {
+        status = scan(s, &past);
+    }
     restore_point_end(&past);
-    s->compacted = facts.compact_revision > 1 ? facts.compact_revision : 1;
-    s->end = facts.revision;
+    s->newest = s->end;
     u->revision = chosen != 0 ? chosen : s->end;
     if (status == CLI_OK && (u->revision > s->end || u->revision < s->compacted)) {
         return cli_fail(CLI_ERROR,
@@ -190,6 +203,45 @@ static int read_backup(struct object_source *s)
                         redact_url(u->arena, u->from), u->revision, s->compacted, s->end);
     }
     return status;
+}
+
+static int read_older_state(struct object_source *s, int64_t revision)
+{
+    for (struct source_key *k = s->keys; k != NULL; k = k->next) {
+        k->versions = NULL;
+        k->previous_deletion = k->last_deletion = 0;
+    }
+    arena_free(&s->versions);
+    s->older_backup = 0;
+    struct restore_point past = {.aim.revision = revision};
+    int status = undelete_reach(s->u, &past);
+    if (status == CLI_OK) {
+        status = scan(s, &past);
+    }
+    restore_point_end(&past);
+    return status;
+}
+
+int source_step_back(struct object_source *s)
+{
+    const int64_t older_backup = s->older_backup;
+    assert(older_backup != 0 && older_backup < s->compacted);
+    s->steps_back++;
+    undelete_progress(s->u, "Searching older backups: revision %" PRId64, s->compacted - 1);
+    int status = read_older_state(s, s->compacted - 1);
+    if (status == CLI_OK && s->end < s->compacted) { /* no WAL archive leads to that revision */
+        status = read_older_state(s, older_backup);
+    }
+    return status == CLI_OK ? CLI_OK : cli_fail(status, "could not search the older backups for the deletion");
+}
+
+int source_fail_without_start(const struct object_source *s)
+{
+    const struct undelete *u = s->u;
+    return cli_fail(CLI_ERROR,
+                    "%s does not have %s from just before its deletion (searched revisions %" PRId64 " to %" PRId64
+                    "). Pass --at with an earlier time, or an older snapshot",
+                    redact_url(u->arena, u->from), u->range, s->compacted, s->newest);
 }
 
 static struct source_version backup_version(const struct source_key *k, int64_t revision)
@@ -216,20 +268,18 @@ int source_open(struct object_source *s, struct undelete *u, struct object_id fo
 void source_close(struct object_source *s)
 {
     keymap_free(&s->map);
+    arena_free(&s->versions);
 }
 
 int source_get(const struct object_source *s, const struct source_key *k, int64_t revision, struct source_version *out)
 {
     struct undelete *u = s->u;
     *out = backup_version(k, revision);
+    if (s->is_backup && revision >= s->compacted) {
+        return CLI_OK;
+    }
     if (s->is_backup) {
-        return revision >= s->compacted
-                   ? CLI_OK
-                   : cli_fail(
-                         CLI_ERROR,
-                         "the newest state in %s does not have %s before its deletion: it covers revisions %" PRId64
-                         " to %" PRId64 ". With --at, undelete also reads a destination's older backups",
-                         redact_url(u->arena, u->from), u->range, s->compacted, s->end);
+        return s->older_backup != 0 ? SOURCE_LACKS_START : source_fail_without_start(s);
     }
     Etcdserverpb__RangeResponse *response;
     const char *error = ask(u, k->key, revision, &response);
@@ -253,10 +303,13 @@ static bool is_selected(const void *selection, struct bytes key)
 
 int source_check_is_latest(const struct object_source *s, const struct source_key *k, struct object_id selection)
 {
-    if (!s->is_backup || s->offline || k->versions == NULL || k->versions->created != 0) {
+    if (!s->is_backup || k->versions == NULL || k->versions->created != 0) {
         return CLI_OK;
     }
-    return undelete_check_is_latest(s->u, k->last_deletion, is_selected, &selection);
+    if (s->lacks_start) {
+        return source_fail_without_start(s);
+    }
+    return s->offline ? CLI_OK : undelete_check_is_latest(s->u, k->last_deletion, is_selected, &selection);
 }
 
 int source_list(struct object_source *s)

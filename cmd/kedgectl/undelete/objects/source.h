@@ -34,14 +34,27 @@ struct object_source {
     int64_t compacted, end; /* the revisions that the source covers */
     struct source_key *keys;
     struct keymap map;
+
+    /* A backup has the history since one compaction. The search for a deletion steps back through the earlier ones. */
+    struct arena versions;
+    int64_t older_backup; /* the revision of the newest backup before `compacted`; 0 = none, or the search has ended */
+    int64_t newest;       /* the end of the first state that was read */
+    int steps_back;
+    bool lacks_start; /* a newer state has a deletion, but not its start */
 };
+
+/* In place of an error, while source_step_back may help. */
+enum { SOURCE_LACKS_DELETION = -1, SOURCE_LACKS_START = -2 };
 
 /* Lists the live and the deleted keys. Sets u->revision if u->aim has one. Call source_close even after an error. */
 int source_open(struct object_source *s, struct undelete *u, struct object_id focus);
+/* Replaces a backup's state with the newest one from before its compaction. */
+int source_step_back(struct object_source *s);
+int source_fail_without_start(const struct object_source *s);
 void source_close(struct object_source *s);
 struct source_key *source_find(const struct object_source *s, struct object_id id); /* NULL if it is not known */
 int source_get(const struct object_source *s, const struct source_key *k, int64_t revision, struct source_version *out);
-/* Fails if a backup ends with this key deleted, but the cluster has another latest deletion in the selection. */
+/* Fails if a backup ends with this key deleted, but a newer state or the cluster has another deletion in the selection. */
 int source_check_is_latest(const struct object_source *s, const struct source_key *k, struct object_id selection);
 /* Sets past.created of all keys. */
 int source_list(struct object_source *s);

@@ -63,6 +63,9 @@ static int find_resource(const struct object_source *s, struct object_id *select
     if (status != CLI_OK) {
         return status;
     }
+    if (count == 0 && s->older_backup != 0) {
+        return SOURCE_LACKS_DELETION;
+    }
     if (count == 0) {
         return cli_fail(
             CLI_ERROR,
@@ -153,16 +156,32 @@ static int fail_no_deletion(const struct object_source *s)
             "--from with a snapshot file, a backup directory or an s3:// destination",
             u->range);
     }
+    if (s->older_backup != 0) {
+        return SOURCE_LACKS_DELETION;
+    }
+    if (s->lacks_start) {
+        return source_fail_without_start(s);
+    }
     return cli_fail(CLI_ERROR,
-                    "the newest state in %s does not have %s before its deletion in revisions %" PRId64 " to %" PRId64
-                    ". Check the name. For an older state, pass --at or an older snapshot",
-                    redact_url(u->arena, u->from), u->range, s->compacted, s->end);
+                    "found no deletion for %s in %s (searched revisions %" PRId64 " to %" PRId64
+                    "). Check the name. For an older deletion, pass --at with a time at which it still existed, or an "
+                    "older snapshot",
+                    u->range, redact_url(u->arena, u->from), s->compacted, s->newest);
 }
 
-static void warn_end_of_backup(const struct undelete *u)
+static void warn_end_of_backup(const struct object_source *s)
 {
-    fprintf(stderr, "Warning: %s still exists at the end of %s. Any later changes are not included\n", u->range,
-            redact_url(u->arena, u->from));
+    const struct undelete *u = s->u;
+    const char *from = redact_url(u->arena, u->from);
+    if (s->steps_back > 0) {
+        fprintf(stderr, "Warning: %s has %s only up to revision %" PRId64 ". Any later changes are not included\n",
+                from, u->range, s->end);
+        return;
+    }
+    fprintf(stderr,
+            "Warning: %s still exists at the end of %s. Any later changes are not included. For an earlier state, "
+            "pass --at\n",
+            u->range, from);
 }
 
 /* Sets *flags to those that undo the deletion of `k` at this revision. */
@@ -188,8 +207,11 @@ static int choose_for_object(const struct object_source *s, const struct source_
     }
     if (u->revision == 0) {
         u->revision = s->end;
-        warn_end_of_backup(u);
-        return rewind_deletion(s, k, false, &u->revision);
+        status = rewind_deletion(s, k, false, &u->revision);
+        if (status == CLI_OK) {
+            warn_end_of_backup(s);
+        }
+        return status;
     }
     if (outlives_backup(k) && k->versions->created > u->revision) {
         return cli_fail(CLI_ERROR,
@@ -244,12 +266,12 @@ static int choose_for_resource(const struct object_source *s, struct object_id s
                         u->range, first - 1, u->revision);
     }
     if (status == CLI_OK && u->revision == s->end) {
-        warn_end_of_backup(u);
+        warn_end_of_backup(s);
     }
     return status != CLI_OK ? status : source_check_is_latest(s, latest, selection);
 }
 
-int target_find(const struct object_source *s, struct object_id *selection)
+static int find_in_state(const struct object_source *s, struct object_id *selection)
 {
     int status = CLI_OK;
     if (selection->resource.len == 0) {
@@ -263,9 +285,25 @@ int target_find(const struct object_source *s, struct object_id *selection)
     }
     status =
         selection->name.len > 0 ? choose_for_object(s, source_find(s, *selection)) : choose_for_resource(s, *selection);
-    if (status != CLI_OK) {
+    if (status > CLI_OK) {
         fprintf(stderr, "To choose the point in time yourself, pass --at with a time before the deletion.\n");
     }
+    return status;
+}
+
+int target_find(struct object_source *s, struct object_id *selection)
+{
+    const struct object_id typed = *selection;
+    int status = find_in_state(s, selection);
+    while (status == SOURCE_LACKS_DELETION || status == SOURCE_LACKS_START) {
+        s->lacks_start |= status == SOURCE_LACKS_START;
+        *selection = typed;
+        status = source_step_back(s);
+        if (status == CLI_OK) {
+            status = find_in_state(s, selection);
+        }
+    }
+    s->older_backup = 0;
     return status;
 }
 
