@@ -94,6 +94,8 @@ struct restore_point;
 int undelete_reach(struct undelete *u, struct restore_point *past);
 /* The revision of the newest backup before the compaction of a state that was reached; 0 = there is none. */
 int64_t undelete_older_backup(const struct undelete *u, const struct restore_point *past, int64_t compacted);
+/* The search for a deletion stays in one lineage. Returns "", or a sentence that names the parent, with a leading period. */
+const char *undelete_parent_hint(const struct undelete *u, const struct restore_point *past);
 /* Each step back restores a backup. Without a limit, a misspelled name would go through all of them. */
 enum { UNDELETE_MAX_STEPS_BACK = 24 };
 

@@ -28,7 +28,8 @@ struct state {
     struct keymap map;
     struct entry *entries;
     int64_t revision, compacted;
-    int64_t older_backup;                 /* the revision of the newest backup before the compaction; 0 = none */
+    int64_t older_backup; /* the revision of the newest backup before the compaction; 0 = none */
+    const char *parent_hint;
     int64_t deleted_at, earlier_deletion; /* the last two deletions in the range; 0 = none */
 };
 
@@ -127,6 +128,17 @@ int64_t undelete_older_backup(const struct undelete *u, const struct restore_poi
     return 0;
 }
 
+const char *undelete_parent_hint(const struct undelete *u, const struct restore_point *past)
+{
+    const struct backup_lineage *lineage = past->plan.lineage;
+    if (lineage == NULL || lineage->about.parent == 0 ||
+        backup_catalog_lineage(&past->destination.catalog, lineage->about.parent) == NULL) {
+        return "";
+    }
+    return arena_printf(u->arena, ". For a deletion before %s, when this lineage started, pass --lineage %" PRIx64,
+                        backup_time_text(u->arena, lineage->about.start_s), lineage->about.parent);
+}
+
 /* Call state_free even after an error. The backup may have compacted the revision: see is_complete. */
 static int state_read(struct undelete *u, struct backup_restore_goal aim, struct state *s)
 {
@@ -139,6 +151,7 @@ static int state_read(struct undelete *u, struct backup_restore_goal aim, struct
     s->revision = past.at_revision != 0 ? past.at_revision : facts.revision;
     s->compacted = facts.compact_revision;
     s->older_backup = undelete_older_backup(u, &past, s->compacted);
+    s->parent_hint = undelete_parent_hint(u, &past);
     restore_point_end(&past);
     if (status == CLI_OK && s->revision > facts.revision) {
         return cli_fail(CLI_ERROR, "%s has no revision %" PRId64 ": it ends at revision %" PRId64,
@@ -226,16 +239,21 @@ static int step_back(struct undelete *u, struct state *s, int64_t older_backup)
     return status;
 }
 
-static int fail_not_found(const struct undelete *u, int64_t deleted_at, int64_t oldest, int64_t newest, bool has_older)
+static int fail_not_found(const struct state *s, int64_t deleted_at, int64_t newest)
 {
-    const char *next = has_older ? "To use an older backup, pass --at or --revision"
-                                 : "Check the key and --prefix, or pass a backup that was taken while the keys existed";
+    const struct undelete *u = s->u;
+    const char *next = "To use an older backup, pass --at or --revision";
+    if (s->older_backup == 0) {
+        next = arena_printf(u->arena,
+                            "Check the key and --prefix, or pass a backup that was taken while the keys existed%s",
+                            s->parent_hint);
+    }
     if (deleted_at != 0) {
         return cli_fail(CLI_ERROR, "%s has a deletion for %s at revision %" PRId64 ", but not the deleted values. %s",
                         redact_url(u->arena, u->from), u->range, deleted_at, next);
     }
     return cli_fail(CLI_ERROR, "found no deletion for %s in %s (searched revisions %" PRId64 " to %" PRId64 "). %s",
-                    u->range, redact_url(u->arena, u->from), oldest > 1 ? oldest : 1, newest, next);
+                    u->range, redact_url(u->arena, u->from), s->compacted > 1 ? s->compacted : 1, newest, next);
 }
 
 static int find_latest_deletion(struct undelete *u, struct state *s)
@@ -249,11 +267,11 @@ static int find_latest_deletion(struct undelete *u, struct state *s)
         }
         int64_t older = s->older_backup;
         if (known != 0) {
-            return fail_not_found(u, known, 0, 0, older != 0);
+            return fail_not_found(s, known, newest);
         }
         known = s->deleted_at;
         if (older == 0 || step == UNDELETE_MAX_STEPS_BACK) {
-            return fail_not_found(u, known, s->compacted, newest, older != 0);
+            return fail_not_found(s, known, newest);
         }
         status = step_back(u, s, older);
         if (status != CLI_OK) {

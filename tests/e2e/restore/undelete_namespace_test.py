@@ -8,7 +8,7 @@ import pytest
 
 from harness import programs
 from harness.programs import said
-from harness.subjects import archive
+from harness.subjects import archive, lineages
 from harness.subjects.backup import wait_for_first_backup
 from harness.subjects.stored_objects import (
     DELETION_TIMESTAMP,
@@ -142,6 +142,7 @@ def test_the_point_in_time():
     after = snapshot(m, "after")
     for args in ([], [at], [before], [after]):
         check_equal(f"with {args}", names(undelete(m, SHOP, *args)), ["shop", "a", "b"])
+    check("omit --from" in undelete(m, SHOP, before).errors, "the warning does not mention the cluster's history")
     for source in ([], [after]):
         check_equal("an earlier revision", names(undelete(m, SHOP, *source, f"--revision={last - 1}")), ["shop", "a"])
         refused(m, [SHOP, *source, f"--revision={terminated + 1}"], "already being deleted", "--allow-incomplete")
@@ -219,6 +220,20 @@ def test_a_compacted_deletion_is_undone_from_an_older_backup(directory):
     result = undelete(m, SHOP, source)
     check_equal("the objects", names(result), ["shop", "a"])
     check(f"revision {last}" in result.errors and "later changes are not included" in result.errors, result.errors)
+
+
+def test_a_deletion_before_a_restore_names_the_parent_lineage():
+    site = lineages.Site()
+    m, source = site.member().start(), f"--from={site.backups}"
+    objects = {"configmaps/shop/a": config_map("a")}
+    fill(m, objects)
+    delete_namespace(m, objects)
+    parent = f"--lineage {lineages.back_up(m)['lineage']}"
+    site.restore(m, "--bump-revision=1000", "--mark-compacted")
+    lineages.back_up(m.start())
+    refused(m, [SHOP, source], "no deletion", parent)
+    refused(m, ["/registry/configmaps/shop/a", "--force", source], "no deletion", parent)
+    check_equal("the objects", names(undelete(m, SHOP, source, *parent.split())), ["shop", "a"])
 
 
 def test_an_older_backup_does_not_stand_in_for_a_later_deletion(directory):

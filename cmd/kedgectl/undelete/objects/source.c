@@ -177,6 +177,7 @@ static int scan(struct object_source *s, struct restore_point *past)
     const int status = restore_point_scan(s->u->session.call, past, take_row, s, &facts);
     s->compacted = facts.compact_revision > 1 ? facts.compact_revision : 1;
     s->end = past->at_revision != 0 ? past->at_revision : facts.revision;
+    s->parent_hint = undelete_parent_hint(s->u, past);
     if (!undelete_has_aim(s->u) && s->steps_back < UNDELETE_MAX_STEPS_BACK) {
         s->older_backup = undelete_older_backup(s->u, past, s->compacted);
     }

@@ -40,6 +40,7 @@ struct object_source {
     int64_t older_backup; /* the revision of the newest backup before `compacted`; 0 = none, or the search has ended */
     int64_t newest;       /* the end of the first state that was read */
     int steps_back;
+    const char *parent_hint;
     bool lacks_start; /* a newer state has a deletion, but not its start */
 };
 

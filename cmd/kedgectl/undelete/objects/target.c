@@ -165,8 +165,8 @@ static int fail_no_deletion(const struct object_source *s)
     return cli_fail(CLI_ERROR,
                     "found no deletion for %s in %s (searched revisions %" PRId64 " to %" PRId64
                     "). Check the name. For an older deletion, pass --at with a time at which it still existed, or an "
-                    "older snapshot",
-                    u->range, redact_url(u->arena, u->from), s->compacted, s->newest);
+                    "older snapshot%s",
+                    u->range, redact_url(u->arena, u->from), s->compacted, s->newest, s->parent_hint);
 }
 
 static void warn_end_of_backup(const struct object_source *s)
@@ -179,8 +179,8 @@ static void warn_end_of_backup(const struct object_source *s)
         return;
     }
     fprintf(stderr,
-            "Warning: %s still exists at the end of %s. Any later changes are not included. For an earlier state, "
-            "pass --at\n",
+            "Warning: %s still exists at the end of %s. Any later changes are not included. If it was deleted in the "
+            "last minutes, omit --from. If it was deleted and created again, pass --at with an earlier time\n",
             u->range, from);
 }
 
