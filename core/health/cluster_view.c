@@ -90,6 +90,12 @@ bool member_is_corrupt(const struct cluster_view *view, const struct member_view
     return member->vitals->integrity != NULL && *member->vitals->integrity->corruption != '\0';
 }
 
+bool member_has_full_disk(const struct cluster_view *view, const struct member_view *member)
+{
+    (void)view;
+    return member->vitals->disk_full;
+}
+
 bool member_has_slow_disk(const struct cluster_view *view, const struct member_view *member)
 {
     const Kedgepb__Pace *syncs = member->vitals->syncs;

@@ -62,6 +62,7 @@ const Kedgepb__Link *view_link(const struct member_view *from, const struct memb
 bool link_is_refused(const Kedgepb__Link *link);
 bool member_has_alarm(const struct cluster_view *view, const struct member_view *member, int32_t type);
 bool member_is_corrupt(const struct cluster_view *view, const struct member_view *member);
+bool member_has_full_disk(const struct cluster_view *view, const struct member_view *member);
 bool member_has_slow_disk(const struct cluster_view *view, const struct member_view *member);
 bool voter_has_slow_disk(const struct cluster_view *view, const struct member_view *member);
 const Kedgepb__Flood *view_busiest(const struct cluster_view *view); /* NULL if nothing is written */

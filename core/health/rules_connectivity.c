@@ -373,6 +373,26 @@ static void report_outages_without_leader(struct report *report, struct broken_l
     report_no_leader(report, members, causes, next);
 }
 
+/* A member that has used up its WAL's reserve waits for space, which looks like a slow sync. */
+static bool voter_waits_for_space(const struct cluster_view *view, const struct member_view *member)
+{
+    return voter_has_slow_disk(view, member) && member_has_full_disk(view, member);
+}
+
+static void report_disks_without_leader(struct report *report, struct member_set slow)
+{
+    const struct cluster_view *view = report->view;
+    const struct member_set full = view_select(view, voter_waits_for_space);
+    if (full.count > 0) {
+        report_no_leader(report, full, view_printf(view, "the disk is full on %s.", view_names(view, full)),
+                         "free up disk space; the members then elect a leader");
+        return;
+    }
+    report->slow_disks_reported = true;
+    report_no_leader(report, slow, view_printf(view, "the disk is stalled on %s.", view_names(view, slow)),
+                     "check these disks: dmesg, iostat -x");
+}
+
 static void explain_no_leader(struct report *report, struct broken_links *broken)
 {
     const struct cluster_view *view = report->view;
@@ -392,9 +412,7 @@ static void explain_no_leader(struct report *report, struct broken_links *broken
     } else if (take_outage(broken, &outage)) {
         report_outages_without_leader(report, broken, outage);
     } else if (!quorum_can_spare(absent.count + slow.count, view->voters)) {
-        report->slow_disks_reported = true;
-        report_no_leader(report, slow, view_printf(view, "the disk is stalled on %s.", view_names(view, slow)),
-                         "check these disks: dmesg, iostat -x");
+        report_disks_without_leader(report, slow);
     } else if (leaderless_ms(view) > 0 && leaderless_ms(view) < ELECTION_MS) {
         report_transition(report, "No leader: an election is in progress.");
     } else {

@@ -68,6 +68,9 @@ static void check_writes(struct report *report)
     if (view->leader == 0 || ms < (quorum_is_slow ? SLOW_WRITE_ON_DISK_MS : SLOW_WRITE_MS)) {
         return;
     }
+    if (report_has(report, FINDING_NOSPACE_ALARM) && view_select(view, member_has_full_disk).count > 0) {
+        return; /* the writes wait for space */
+    }
     /* One slow disk of three delays no write, but a second one may not show in its average yet. */
     if (disks.count > 0 && (quorum_is_slow || !flooded)) {
         const char *causes = "";

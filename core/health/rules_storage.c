@@ -235,12 +235,6 @@ void check_integrity(struct report *report)
 
 /* --- space -------------------------------------------------------------------------------------------------------- */
 
-static bool has_full_disk(const struct cluster_view *view, const struct member_view *member)
-{
-    (void)view;
-    return member->vitals->disk_full;
-}
-
 /* Such a member does not enforce its own quota, so reaching it stops nothing. */
 static bool has_small_quota(const struct member_view *member)
 {
@@ -440,7 +434,7 @@ static void check_quota(struct report *report)
 
 static bool has_low_disk(const struct cluster_view *view, const struct member_view *member)
 {
-    return !has_full_disk(view, member) && low_disk(member) != NULL;
+    return !member_has_full_disk(view, member) && low_disk(member) != NULL;
 }
 
 static void check_free_space(struct report *report)
@@ -461,7 +455,7 @@ static void check_free_space(struct report *report)
 void check_space(struct report *report)
 {
     const struct cluster_view *view = report->view;
-    const struct member_set full = view_select(view, has_full_disk), at_quota = view_select(view, is_at_quota);
+    const struct member_set full = view_select(view, member_has_full_disk), at_quota = view_select(view, is_at_quota);
     struct member_set alarmed;
     const char *names = alarmed_members(view, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &alarmed);
     mark_explained(full);

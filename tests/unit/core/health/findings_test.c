@@ -791,6 +791,28 @@ static void test_stray_handshakes_and_enough_space_are_healthy(void **state)
     expect("disk-full/warning/c", "The disk is full on c");
 }
 
+/* A member that has used up its WAL's reserve waits for space, which looks like a slow sync. */
+static void wait_for_space(void)
+{
+    raise_alarm(FIRST_ID + C, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    m[A].vitals.disk_full = m[C].vitals.disk_full = true;
+    m[A].syncs.waiting_ms = m[C].syncs.waiting_ms = m[A].writes.waiting_ms = 4000;
+}
+
+static void test_full_disks_are_not_reported_as_slow_or_stalled(void **state)
+{
+    (void)state;
+    wait_for_space();
+    expect("nospace-alarm/critical/ac", "Writes are rejected: the disk is full on a and c.");
+    wait_for_space();
+    lose_leader(9000);
+    expect("no-leader/critical/ac nospace-alarm/critical/ac", "No leader for 9 s: the disk is full on a and c.");
+    wait_for_space();
+    lose_leader(9000);
+    m[A].vitals.disk_full = false;
+    expect("no-leader/critical/c nospace-alarm/critical/c slow-disk/warning/a", "the disk is full on c.");
+}
+
 static void test_few_large_objects_are_a_flood_but_their_history_is_not(void **state)
 {
     (void)state;
@@ -1132,6 +1154,7 @@ int main(void)
         cmocka_unit_test_setup(test_a_member_that_lags_by_seconds_is_named, set_up),
         cmocka_unit_test_setup(test_planned_states_are_no_findings, set_up),
         cmocka_unit_test_setup(test_stray_handshakes_and_enough_space_are_healthy, set_up),
+        cmocka_unit_test_setup(test_full_disks_are_not_reported_as_slow_or_stalled, set_up),
         cmocka_unit_test_setup(test_few_large_objects_are_a_flood_but_their_history_is_not, set_up),
         cmocka_unit_test_setup(test_a_full_database_without_room_to_defragment_needs_disk_space_first, set_up),
         cmocka_unit_test_setup(test_quota_findings_name_the_prefix_and_the_remedy, set_up),
