@@ -170,12 +170,27 @@ static bool names_only(const struct diagnosis *diagnosis, enum finding_kind kind
            strstr(diagnosis->sentence, text) != NULL;
 }
 
+/* Passes over the seeds whose members are too unlike real ones for this fault. */
+static struct observer *observer_for(void (*cause)(struct scenario *s), uint64_t seed, struct sim_diagnosis *out)
+{
+    /* If apply waits for each commit, one slow disk really does slow down the writes that go through its member. */
+    seed += cause == a_slow_disk && sim_applies_slowly(seed);
+    struct observer *o = observer_new(seed, 3, out);
+    /* A member has space while its next WAL segment is ready, but a short log's segment is smaller than one save.
+     * With a short log, a slow member also needs one snapshot after another, so its clients' writes do wait. */
+    const bool needs_long_log = cause == a_full_disk || cause == full_disks || cause == a_slow_disk;
+    while (needs_long_log && o->sim->short_logs && !out->failed) {
+        observer_free(o);
+        seed += 10; /* keeps what sim_applies_slowly says */
+        o = observer_new(seed, 3, out);
+    }
+    return o;
+}
+
 void sim_diagnose(uint64_t seed, size_t trouble, struct sim_diagnosis *out)
 {
     *out = (struct sim_diagnosis){.trouble = troubles[trouble].name};
-    /* If apply waits for each commit, one slow disk really does slow down the writes that go through its member. */
-    seed += troubles[trouble].cause == a_slow_disk && sim_applies_slowly(seed);
-    struct observer *o = observer_new(seed, 3, out);
+    struct observer *o = observer_for(troubles[trouble].cause, seed, out);
     for (unsigned i = 0; i < HEALTHY_S; i++) {
         observer_second(o);
         if (!o->diagnosis.healthy) {
