@@ -217,7 +217,8 @@ int64_t backup_schedule_next(const struct backup_schedule *s, int64_t after_s)
         return 0;
     }
     if (s->kind == BACKUP_EVERY) {
-        return after_s > LATEST_S - s->every_s ? 0 : (after_s / s->every_s + 1) * s->every_s;
+        const int64_t next_s = (after_s / s->every_s + 1) * s->every_s;
+        return next_s > LATEST_S ? 0 : next_s;
     }
     return search(s, (after_s / 60 + 1) * 60, 1);
 }
