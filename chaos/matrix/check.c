@@ -300,9 +300,9 @@ void check_yield(struct machine *machine, struct machine *other)
     check_not_stopped(m, member_of(other));
     /* A restore that has won its election, but has never served, may still give way to another. */
     const bool dismisses = t->incarnations[restore].recovers != INCARNATION_NONE && m->dismissed == m->incarnation;
-    if (t->incarnations[restore].took_over && !dismisses && restore != m->incarnation &&
-        !core_awaits_majority(machine->core) && core_has_leader(machine->core) && voter_count(m) > 1 &&
-        connected > voter_count(m) / 2) {
+    if (t->incarnations[restore].took_over && !dismisses && !must_stop_for_new_learner(m, member_of(other)) &&
+        restore != m->incarnation && !core_awaits_majority(machine->core) && core_has_leader(machine->core) &&
+        voter_count(m) > 1 && connected > voter_count(m) / 2) {
         trial_fail(t, "check 6: m%u has a leader and a quorum, but stops for the restore on m%u", machine->slot,
                    other->slot);
     }

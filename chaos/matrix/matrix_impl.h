@@ -375,6 +375,7 @@ void check_settled(struct trial *t); /* checks 1 to 3; probes */
 void check_outcome(struct trial *t);
 
 /* standing.c */
+bool must_stop_for_new_learner(const struct member *m, const struct member *other); /* as check 9 demands */
 void check_not_stopped(struct member *m, struct member *other); /* it exits because of a dial between the two */
 void check_chosen_side(struct trial *t);                        /* every host runs, and the network has healed */
 

@@ -31,13 +31,25 @@ void check_not_stopped(struct member *m, struct member *other)
     }
 }
 
+static bool is_replaced_by(const struct member *m, const struct member *recovered)
+{
+    const unsigned replaced = m->trial->incarnations[recovered->incarnation].recovers;
+    return replaced != INCARNATION_NONE && (m->incarnation == replaced || m->incarnation == INCARNATION_BOOTSTRAP);
+}
+
+/* A learner has no history ID right after its first snapshot. It then stops these members as removed, not as dismissed. */
+bool must_stop_for_new_learner(const struct member *m, const struct member *other)
+{
+    return core_history(other->machine.core) == 0 && !core_raft_status(other->machine.core).voter &&
+           stands(m->trial, other->incarnation) && is_replaced_by(m, other);
+}
+
 static void check_dismissal(struct member *recovered, struct member *other)
 {
     struct trial *t = recovered->trial;
-    const bool is_old = other->incarnation == t->incarnations[recovered->incarnation].recovers ||
-                        other->incarnation == INCARNATION_BOOTSTRAP;
-    if (other->serves && is_old && other->machine.cluster_id == recovered->machine.cluster_id &&
-        listed_at(other, recovered) != NULL && t->origin->flags[other->machine.slot].initial == trial_slots(t)) {
+    if (other->serves && is_replaced_by(other, recovered) &&
+        other->machine.cluster_id == recovered->machine.cluster_id && listed_at(other, recovered) != NULL &&
+        t->origin->flags[other->machine.slot].initial == trial_slots(t)) {
         trial_fail(t, "check 9: m%u serves without the writes of the recovery on m%u", other->machine.slot,
                    recovered->machine.slot);
     }
