@@ -178,6 +178,50 @@ static const struct backup_lineage *root_of(const struct backup_catalog *catalog
     return lineage;
 }
 
+/* The last revision that a lineage shares with one of its ancestors. */
+static int64_t fork_from(const struct backup_catalog *catalog, const struct backup_lineage *lineage,
+                         const struct backup_lineage *ancestor)
+{
+    for (size_t i = 0; i < catalog->count && parent_of(catalog, lineage) != ancestor; i++) {
+        lineage = parent_of(catalog, lineage);
+    }
+    return lineage->about.fork_revision;
+}
+
+static bool is_later_bootstrap(const struct backup_lineage *other, const struct backup_lineage *lineage)
+{
+    return other->about.origin == KV_LINEAGE_BOOTSTRAP && other->about.start_s > lineage->about.start_s;
+}
+
+/* A snapshot file does not name its lineage. It may be from a cluster that started empty by accident. */
+static bool file_seems_from(const struct backup_catalog *catalog, const struct backup_lineage *restored,
+                            const struct backup_lineage *lineage)
+{
+    for (size_t i = 0; i < catalog->count; i++) {
+        if (is_later_bootstrap(&catalog->lineages[i], lineage)) {
+            return false;
+        }
+    }
+    return lineage->backup_count == 0 ||
+           restored->about.fork_revision >= lineage->backups[lineage->backup_count - 1].revision;
+}
+
+/* For two lineages of which neither descends from the other. */
+static bool shares_data_with(const struct backup_catalog *catalog, const struct backup_lineage *other,
+                             const struct backup_lineage *lineage)
+{
+    const struct backup_lineage *its_root = root_of(catalog, other), *own_root = root_of(catalog, lineage);
+    const struct kv_lineage *root = &its_root->about;
+    if (its_root == own_root) {
+        return true;
+    }
+    if (root->parent != 0) { /* the parent was pruned, or the lineage has diverged from it */
+        return root->parent == own_root->about.parent || root->parent == lineage->about.id;
+    }
+    return other->cluster_id == lineage->cluster_id && root->origin != KV_LINEAGE_BOOTSTRAP &&
+           file_seems_from(catalog, its_root, lineage);
+}
+
 /* Later files alone prove nothing, because they may be from a drill, or from a cluster that started empty by accident. */
 static bool outlives(const struct backup_catalog *catalog, const struct backup_lineage *other,
                      const struct backup_lineage *lineage)
@@ -189,24 +233,29 @@ static bool outlives(const struct backup_catalog *catalog, const struct backup_l
         return parent_of(catalog, other) == lineage && follows(other, lineage);
     }
     if (descends_from(catalog, lineage, other)) {
-        return other->end.time_s > lineage->end.time_s;
+        return other->end.time_s > lineage->end.time_s && other->end.revision > fork_from(catalog, lineage, other);
     }
-    const struct kv_lineage *root = &root_of(catalog, other)->about;
-    if (root->origin == KV_LINEAGE_BOOTSTRAP && root->start_s > lineage->about.start_s) {
-        return false;
-    }
-    return other->about.start_s > lineage->end.time_s && backup_are_related(catalog, other, lineage) &&
+    return other->about.start_s > lineage->end.time_s && shares_data_with(catalog, other, lineage) &&
            took_place_of(other, lineage);
+}
+
+const struct backup_lineage *backup_outlived_by(const struct backup_catalog *catalog,
+                                                const struct backup_lineage *lineage)
+{
+    for (size_t i = catalog->count; i-- > 0;) {
+        if (outlives(catalog, &catalog->lineages[i], lineage)) {
+            return &catalog->lineages[i];
+        }
+    }
+    return NULL;
 }
 
 bool backup_is_current(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
 {
-    for (const struct backup_lineage *other = catalog->lineages; other < catalog->lineages + catalog->count; other++) {
-        if (outlives(catalog, other, lineage)) {
-            return has_taken_over(catalog, lineage);
-        }
+    if (has_taken_over(catalog, lineage)) {
+        return true;
     }
-    return backup_lineage_newest_good(lineage) != NULL || has_taken_over(catalog, lineage);
+    return backup_lineage_newest_good(lineage) != NULL && backup_outlived_by(catalog, lineage) == NULL;
 }
 
 bool backup_are_related(const struct backup_catalog *catalog, const struct backup_lineage *a,

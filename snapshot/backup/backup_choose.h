@@ -36,6 +36,9 @@ uint64_t backup_recommend(struct arena *arena, const struct backup_catalog *cata
 /* The lineage that has replaced this one; NULL = it is a head. */
 const struct backup_lineage *backup_successor(const struct backup_catalog *catalog,
                                               const struct backup_lineage *lineage);
+/* The latest lineage that has a good backup, and whose cluster ran on with related data after this one; NULL = none. */
+const struct backup_lineage *backup_outlived_by(const struct backup_catalog *catalog,
+                                                const struct backup_lineage *lineage);
 /* Whether the lineage may be a running cluster's: it was the last to take over, or no related lineage has outlived it. */
 bool backup_is_current(const struct backup_catalog *catalog, const struct backup_lineage *lineage);
 

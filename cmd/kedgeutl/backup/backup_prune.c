@@ -12,8 +12,8 @@ const struct cli_flag commands_backup_prune_flags[] = {
     {"keep", 0, CLI_STRING, "", NULL, false, "keep these backups of the lineage, as in --backup-keep (default: none)"},
     {"dry-run", 0, CLI_BOOL, "false", NULL, false, "only show what would be removed"},
     {"force", 0, CLI_BOOL, "false", NULL, false,
-     "remove the lineage even if it has the only or the latest backups of its cluster; with --keep, do not verify the "
-     "newest backup first"},
+     "remove the lineage even if it has the only or the latest backups of its cluster, and do not verify the newest "
+     "remaining backup first"},
     {0},
 };
 
@@ -55,7 +55,7 @@ static bool is_last_of_family(const struct backup_catalog *catalog, const struct
 /* Nothing may have read the newest backup since it was written, and it may be the only one that stays. */
 static int check_newest(struct backup_store *store, const struct backup_lineage *lineage)
 {
-    const struct backup_manifest *newest = backup_lineage_newest_good(lineage);
+    const struct backup_manifest *newest = lineage != NULL ? backup_lineage_newest_good(lineage) : NULL;
     struct backup_verified found = {0};
     if (newest == NULL) {
         return CLI_OK;
@@ -113,8 +113,9 @@ static int prune(struct cli_call *call, struct destination *destination, const s
     struct backup_policy keep;
     lineage = lineage == NULL && catalog->count == 1 && cli_given(call, "keep") ? catalog->lineages : lineage;
     int status = check_request(call, catalog, lineage, &keep);
-    if (status == CLI_OK && cli_given(call, "keep") && !cli_bool(call, "force")) {
-        status = check_newest(&destination->store, lineage);
+    if (status == CLI_OK && !cli_bool(call, "force")) {
+        const struct backup_lineage *stays = cli_given(call, "keep") ? lineage : backup_outlived_by(catalog, lineage);
+        status = check_newest(&destination->store, stays);
     }
     if (status != CLI_OK) {
         return status;

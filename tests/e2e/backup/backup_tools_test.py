@@ -80,6 +80,11 @@ def test_list_verify_and_prune_after_a_restore(site):
     for policy in ("", "0", "weakly=1"):
         check_fails(tool("prune", f"--lineage={parent}", f"--keep={policy}"), "--keep", status=BAD_ARGUMENTS)
     check_fails(tool("prune", f"--lineage={child}"), "latest backups", "--force")
+    newest = os.path.join(site.backups, new[1]["name"])
+    shutil.copy(newest, site.scratch)
+    corrupt(newest)
+    check_fails(tool("prune", f"--lineage={parent}"), new[1]["name"], "failed its verification", "--force")
+    shutil.copy(os.path.join(site.scratch, new[1]["name"]), newest)
     dry = json.loads(tool("prune", f"--lineage={parent}", "--dry-run", "-w", "json").out)
     check_equal("a dry run", (dry["backups"], len(dry["files"]), dry["dryRun"]), (2, 4, True))
     check_equal("the files after the refusals and the dry run", site.files(), files)

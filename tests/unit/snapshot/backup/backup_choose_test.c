@@ -358,14 +358,66 @@ static bool is_current(struct fixture *f, uint64_t id)
     return backup_is_current(&f->catalog, backup_catalog_lineage(&f->catalog, id));
 }
 
+/* parent 0 = from a snapshot file. */
+static void restore_as_third(struct fixture *f, uint64_t parent, int64_t fork_revision)
+{
+    f->writer.lineage = (struct kv_lineage){.id = THIRD,
+                                            .origin = KV_LINEAGE_RESTORE,
+                                            .parent = parent,
+                                            .fork_revision = fork_revision,
+                                            .start_s = NOON + 200};
+    add_backup(f, 50, 210);
+}
+
 static void test_a_restore_from_a_snapshot_file_is_current_without_a_parent(void **state)
+{
+    add_backup(*state, 10, 10);
+    restore_as_third(*state, 0, 10);
+    assert_true(is_current(*state, THIRD));
+    assert_false(is_current(*state, PRODUCTION));
+}
+
+static void test_a_snapshot_file_from_before_all_backups_leaves_them_current(void **state)
+{
+    add_backup(*state, 10, 10);
+    restore_as_third(*state, 0, 9);
+    assert_true(is_current(*state, PRODUCTION));
+}
+
+static void test_a_snapshot_file_may_be_from_a_second_bootstrap(void **state)
 {
     struct fixture *f = *state;
     add_backup(f, 10, 10);
-    f->writer.lineage = (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_RESTORE, .start_s = NOON + 100};
+    f->writer.lineage = (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_BOOTSTRAP, .start_s = NOON + 100};
+    add_backup(f, 12, 110);
+    restore_as_third(f, 0, 12);
+    assert_true(is_current(f, PRODUCTION));
+}
+
+static void test_a_pruned_parent_may_have_been_a_second_bootstrap(void **state)
+{
+    add_backup(*state, 10, 10);
+    restore_as_third(*state, CHILD, 12);
+    assert_true(is_current(*state, PRODUCTION));
+}
+
+static void test_a_later_restore_of_a_pruned_parent_outlives_an_earlier_one(void **state)
+{
+    struct fixture *f = *state;
+    f->writer.lineage =
+        (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_RESTORE, .parent = PRODUCTION, .start_s = NOON + 100};
     add_backup(f, 30, 110);
+    restore_as_third(f, PRODUCTION, 11);
+    assert_false(is_current(f, CHILD));
+    assert_true(is_current(f, THIRD));
+}
+
+static void test_a_moved_cluster_stays_current_if_the_old_one_returns_without_writes(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 20, ELSEWHERE);
+    add_backup(f, 20, 120);
     assert_true(is_current(f, CHILD));
-    assert_false(is_current(f, PRODUCTION));
 }
 
 static void test_production_stays_current_beside_a_drill(void **state)
@@ -492,6 +544,11 @@ int main(void)
         TEST(test_a_time_in_no_lineage_gets_the_nearest_point),
         TEST(test_the_later_of_two_restores_of_one_parent_is_recommended),
         TEST(test_a_restore_from_a_snapshot_file_is_current_without_a_parent),
+        TEST(test_a_snapshot_file_from_before_all_backups_leaves_them_current),
+        TEST(test_a_snapshot_file_may_be_from_a_second_bootstrap),
+        TEST(test_a_pruned_parent_may_have_been_a_second_bootstrap),
+        TEST(test_a_later_restore_of_a_pruned_parent_outlives_an_earlier_one),
+        TEST(test_a_moved_cluster_stays_current_if_the_old_one_returns_without_writes),
         TEST(test_production_stays_current_beside_a_drill),
         TEST(test_idle_production_stays_current_beside_a_drill),
         TEST(test_production_stays_current_beside_a_drill_from_its_parent),
