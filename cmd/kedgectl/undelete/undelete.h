@@ -41,10 +41,11 @@ struct undelete {
     uint64_t progress_ns;           /* when progress was last printed */
 
     struct undelete_keys keys;
-    int64_t revision;         /* the values are those of this revision */
-    int64_t deleted_at;       /* the revision of the deletion; 0 = not known, or several */
-    int64_t earlier_deletion; /* the deletion before that one; 0 = none was seen */
-    bool interrupted;         /* a signal stopped undelete_write */
+    int64_t revision;            /* the values are those of this revision */
+    int64_t deleted_at;          /* the revision of the deletion; 0 = not known, or several */
+    int64_t earlier_deletion;    /* the deletion before that one; 0 = none was seen */
+    int64_t gap_first, gap_last; /* the search skipped some revisions in this range; 0 = none */
+    bool interrupted;            /* a signal stopped undelete_write */
     bool printed_objects;
 };
 
@@ -63,6 +64,13 @@ struct bytes undelete_successor(struct arena *arena, struct bytes key);
 
 /* Prints a line on standard error, at most once every two seconds. */
 void undelete_progress(struct undelete *u, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Records that the search for a deletion skipped these revisions. The range may be empty. */
+void undelete_add_gap(struct undelete *u, int64_t first, int64_t last);
+/* If there was a gap, warns that it may hide a later deletion. */
+void undelete_warn_of_gaps(const struct undelete *u);
+/* "searched revisions …", for a search that found nothing. */
+const char *undelete_searched(const struct undelete *u, int64_t first, int64_t last);
 
 /* Reports that the server has compacted this revision, and suggests --from. */
 int undelete_fail_compacted(const struct undelete *u, int64_t revision);
@@ -83,17 +91,23 @@ int undelete_find_revision(struct undelete *u);
 typedef void undelete_deletion_visitor(void *arg, struct bytes key, int64_t revision);
 int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, undelete_deletion_visitor *visit,
                              void *arg, int64_t *compacted);
-/* Fails if the server's history has another latest deletion than a backup. A NULL filter accepts all keys of the range. */
+/* Fails if the server's history has another latest deletion than a backup that ends at revision `end`. A NULL filter
+ * accepts all keys of the range. */
 typedef bool undelete_key_filter(const void *arg, struct bytes key);
-int undelete_check_is_latest(struct undelete *u, int64_t deletion, undelete_key_filter *filter, const void *arg);
+int undelete_check_is_latest(struct undelete *u, int64_t deletion, int64_t end, undelete_key_filter *filter,
+                             const void *arg);
 /* Both set u->keys and the revisions. */
 int undelete_find_in_history(struct undelete *u);
 int undelete_find_in_backup(struct undelete *u);
 struct restore_point;
 /* restore_point_reach for --from. */
 int undelete_reach(struct undelete *u, struct restore_point *past);
-/* The revision of the newest backup before the compaction of a state that was reached; 0 = there is none. */
+/* The last revision before a state's compaction that an older backup and its WAL archive reach; 0 = there is none. */
 int64_t undelete_older_backup(const struct undelete *u, const struct restore_point *past, int64_t compacted);
+/* Reads the newest state from before a compaction. `read` sets *is_complete unless that revision is compacted. */
+typedef int undelete_state_reader(void *arg, int64_t revision, bool *is_complete);
+int undelete_step_back(struct undelete *u, int64_t compacted, int64_t older_backup, undelete_state_reader *read,
+                       void *arg);
 /* The search for a deletion stays in one lineage. Returns "", or a sentence that names the parent, with a leading period. */
 const char *undelete_parent_hint(const struct undelete *u, const struct restore_point *past);
 /* Each step back restores a backup. Without a limit, a misspelled name would go through all of them. */

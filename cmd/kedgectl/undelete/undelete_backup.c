@@ -1,4 +1,5 @@
 /* Finds deleted keys in a snapshot file or a backup destination (--from). */
+#include "base/check.h"
 #include "base/containers/keymap.h"
 #include "base/text/redact.h"
 #include "cmd/files/restore_point.h"
@@ -28,7 +29,7 @@ struct state {
     struct keymap map;
     struct entry *entries;
     int64_t revision, compacted;
-    int64_t older_backup; /* the revision of the newest backup before the compaction; 0 = none */
+    int64_t older_backup; /* see undelete_older_backup */
     const char *parent_hint;
     int64_t deleted_at, earlier_deletion; /* the last two deletions in the range; 0 = none */
 };
@@ -122,10 +123,25 @@ int64_t undelete_older_backup(const struct undelete *u, const struct restore_poi
     }
     for (size_t i = 0; i < lineage->backup_count; i++) {
         if (backup_manifest_is_good(&lineage->backups[i]) && lineage->backups[i].revision < compacted) {
-            return lineage->backups[i].revision;
+            const int64_t reached = backup_reach(lineage, &lineage->backups[i]).end.revision;
+            return reached < compacted ? reached : compacted - 1;
         }
     }
     return 0;
+}
+
+int undelete_step_back(struct undelete *u, int64_t compacted, int64_t older_backup, undelete_state_reader *read,
+                       void *arg)
+{
+    CHECK(older_backup != 0 && older_backup < compacted);
+    bool is_complete = false;
+    undelete_progress(u, "Searching older backups: revision %" PRId64, compacted - 1);
+    const int status = read(arg, compacted - 1, &is_complete);
+    if (status != CLI_OK || is_complete) {
+        return status;
+    }
+    undelete_add_gap(u, older_backup + 1, compacted - 1);
+    return read(arg, older_backup, &is_complete);
 }
 
 const char *undelete_parent_hint(const struct undelete *u, const struct restore_point *past)
@@ -225,17 +241,12 @@ static int choose_deletion(struct undelete *u, const struct state *s, bool newes
     return status;
 }
 
-/* Replaces the state with the newest one from before its compaction: from the WAL archive, or else from an older backup. */
-static int step_back(struct undelete *u, struct state *s, int64_t older_backup)
+static int replace_state(void *arg, int64_t revision, bool *complete)
 {
-    int64_t revision = s->compacted - 1;
-    undelete_progress(u, "Searching older backups: revision %" PRId64, revision);
+    struct state *s = arg;
     state_free(s);
-    int status = state_read(u, (struct backup_restore_goal){.revision = revision}, s);
-    if (status == CLI_OK && !is_complete(s)) {
-        state_free(s);
-        status = state_read(u, (struct backup_restore_goal){.revision = older_backup}, s);
-    }
+    const int status = state_read(s->u, (struct backup_restore_goal){.revision = revision}, s);
+    *complete = is_complete(s);
     return status;
 }
 
@@ -252,8 +263,8 @@ static int fail_not_found(const struct state *s, int64_t deleted_at, int64_t new
         return cli_fail(CLI_ERROR, "%s has a deletion for %s at revision %" PRId64 ", but not the deleted values. %s",
                         redact_url(u->arena, u->from), u->range, deleted_at, next);
     }
-    return cli_fail(CLI_ERROR, "found no deletion for %s in %s (searched revisions %" PRId64 " to %" PRId64 "). %s",
-                    u->range, redact_url(u->arena, u->from), s->compacted > 1 ? s->compacted : 1, newest, next);
+    return cli_fail(CLI_ERROR, "found no deletion for %s in %s (%s). %s", u->range, redact_url(u->arena, u->from),
+                    undelete_searched(u, s->compacted > 1 ? s->compacted : 1, newest), next);
 }
 
 static int find_latest_deletion(struct undelete *u, struct state *s)
@@ -273,7 +284,7 @@ static int find_latest_deletion(struct undelete *u, struct state *s)
         if (older == 0 || step == UNDELETE_MAX_STEPS_BACK) {
             return fail_not_found(s, known, newest);
         }
-        status = step_back(u, s, older);
+        status = undelete_step_back(u, s->compacted, older, replace_state, s);
         if (status != CLI_OK) {
             return cli_fail(status, "could not search the older backups for the deletion. Pass --at or --revision");
         }
@@ -299,11 +310,15 @@ int undelete_find_in_backup(struct undelete *u)
 {
     struct state state;
     int status = state_read(u, u->aim, &state);
+    const int64_t end = state.revision;
     if (status == CLI_OK) {
         status = undelete_has_aim(u) ? take_state(u, &state) : find_latest_deletion(u, &state);
     }
     if (status == CLI_OK && u->deleted_at != 0) {
-        status = undelete_check_is_latest(u, u->deleted_at, NULL, NULL);
+        status = undelete_check_is_latest(u, u->deleted_at, end, NULL, NULL);
+    }
+    if (status == CLI_OK && u->deleted_at != 0) {
+        undelete_warn_of_gaps(u);
     }
     state_free(&state);
     return status;

@@ -142,18 +142,21 @@ static void take_latest_deletion(void *arg, struct bytes key, int64_t revision)
     }
 }
 
-int undelete_check_is_latest(struct undelete *u, int64_t deletion, undelete_key_filter *filter, const void *arg)
+int undelete_check_is_latest(struct undelete *u, int64_t deletion, int64_t end, undelete_key_filter *filter,
+                             const void *arg)
 {
     struct latest_deletion latest = {filter, arg, 0};
-    int64_t current = 0, compacted;
+    int64_t current = 0, compacted = 0;
     int status = undelete_current_revision(u, &current);
     if (status == CLI_OK) {
         status = undelete_visit_deletions(u, deletion, current, take_latest_deletion, &latest, &compacted);
     }
     /* After a restore without a bump, a later deletion can have a lower revision. */
     if (status == CLI_OK && latest.revision == 0) {
-        status = undelete_visit_deletions(u, 1, current, take_latest_deletion, &latest, &compacted);
+        const int64_t last = deletion <= current ? deletion - 1 : current;
+        status = undelete_visit_deletions(u, 1, last, take_latest_deletion, &latest, &compacted);
     }
+    undelete_add_gap(u, end + 1, compacted);
     if (status != CLI_OK || latest.revision == 0 || latest.revision == deletion) {
         return status;
     }

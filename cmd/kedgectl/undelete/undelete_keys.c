@@ -65,6 +65,36 @@ void undelete_progress(struct undelete *u, const char *format, ...)
 
 /* --- reading from the server -------------------------------------------------------------------------------------- */
 
+void undelete_add_gap(struct undelete *u, int64_t first, int64_t last)
+{
+    if (first > last) {
+        return;
+    }
+    if (u->gap_first == 0 || first < u->gap_first) {
+        u->gap_first = first;
+    }
+    if (last > u->gap_last) {
+        u->gap_last = last;
+    }
+}
+
+void undelete_warn_of_gaps(const struct undelete *u)
+{
+    if (u->gap_first == 0) {
+        return;
+    }
+    fprintf(stderr,
+            "Warning: the history has a gap between revisions %" PRId64 " and %" PRId64 ". If %s was created and "
+            "deleted again there, this is the older version\n",
+            u->gap_first - 1, u->gap_last + 1, u->range);
+}
+
+const char *undelete_searched(const struct undelete *u, int64_t first, int64_t last)
+{
+    return arena_printf(u->arena, "searched revisions %" PRId64 " to %" PRId64 "%s", first, last,
+                        u->gap_first != 0 ? ", with gaps that the backups lack" : "");
+}
+
 int undelete_fail_compacted(const struct undelete *u, int64_t revision)
 {
     return cli_fail(CLI_ERROR,

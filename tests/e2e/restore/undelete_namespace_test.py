@@ -222,6 +222,20 @@ def test_a_compacted_deletion_is_undone_from_an_older_backup(directory):
     check(f"revision {last}" in result.errors and "later changes are not included" in result.errors, result.errors)
 
 
+def test_a_gap_may_hide_a_later_deletion(directory):
+    m, source = with_backups(directory)
+    objects = {"configmaps/shop/a": config_map("a")}
+    fill(m, objects)
+    delete_namespace(m, objects)
+    said(m, "backup", "now")
+    fill(m, objects)
+    delete_namespace(m, objects)
+    for _ in range(2):
+        compact_and_back_up(m)
+    result = undelete(m, SHOP, source)
+    check(result.status == 0 and "has a gap" in result.errors, result)
+
+
 def test_a_deletion_before_a_restore_names_the_parent_lineage():
     site = lineages.Site()
     m, source = site.member().start(), f"--from={site.backups}"
@@ -232,6 +246,7 @@ def test_a_deletion_before_a_restore_names_the_parent_lineage():
     site.restore(m, "--bump-revision=1000", "--mark-compacted")
     lineages.back_up(m.start())
     refused(m, [SHOP, source], "no deletion", parent)
+    refused(m, ["--resource=configmap/a", source], "no objects", parent)
     refused(m, ["/registry/configmaps/shop/a", "--force", source], "no deletion", parent)
     check_equal("the objects", names(undelete(m, SHOP, source, *parent.split())), ["shop", "a"])
 

@@ -260,7 +260,24 @@ def test_from_backups_that_compacted_the_deletion(directory):
     check(result.status == 0 and "Any later changes are not included" in result.out, result)
     check_equal("the keys", contents(m, b"d/"), {b"d/a": (b"value", 0), b"d/kept": (b"kept", 0)})
     check_equal("a second run", report(m, *args)["skipped"], [b"d/a"])
-    refused(m, ["d/typo", f"--from={directory}"], "found no deletion", "revisions 1 to")
+    refused(m, ["d/typo", f"--from={directory}"], "found no deletion", "revisions 1 to", "with gaps")
+
+
+def test_a_gap_may_hide_a_later_deletion(directory):
+    m = server(f"--backup-dir={directory}", "--backup-keep=all")
+    args = ["k", f"--from={directory}", "--dry-run"]
+    put(m, b"k", b"old")
+    deleted = delete(m, b"k")
+    said(m, "backup", "now")
+    result = undelete(m, *args)
+    check(result.status == 0 and "Warning" not in result.errors, result)
+    put(m, b"k", b"new")
+    delete(m, b"k")
+    compact(m, put(m, b"other", b""))
+    for where in ("between the backup and the server", "between two backups"):
+        result = undelete(m, *args)
+        check(result.status == 0 and f"gap between revisions {deleted} and" in result.errors, f"{where}: {result}")
+        said(m, "backup", "now")
 
 
 def test_from_an_encrypted_wal_archive_in_s3(store):

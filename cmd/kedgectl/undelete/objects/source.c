@@ -3,7 +3,6 @@
 
 #include "base/text/redact.h"
 #include "cmd/files/restore_point.h"
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -206,8 +205,9 @@ static int read_backup(struct object_source *s)
     return status;
 }
 
-static int read_older_state(struct object_source *s, int64_t revision)
+static int read_older_state(void *arg, int64_t revision, bool *is_complete)
 {
+    struct object_source *s = arg;
     for (struct source_key *k = s->keys; k != NULL; k = k->next) {
         k->versions = NULL;
         k->previous_deletion = k->last_deletion = 0;
@@ -220,29 +220,24 @@ static int read_older_state(struct object_source *s, int64_t revision)
         status = scan(s, &past);
     }
     restore_point_end(&past);
+    *is_complete = s->end >= s->compacted;
     return status;
 }
 
 int source_step_back(struct object_source *s)
 {
-    const int64_t older_backup = s->older_backup;
-    assert(older_backup != 0 && older_backup < s->compacted);
     s->steps_back++;
-    undelete_progress(s->u, "Searching older backups: revision %" PRId64, s->compacted - 1);
-    int status = read_older_state(s, s->compacted - 1);
-    if (status == CLI_OK && s->end < s->compacted) { /* no WAL archive leads to that revision */
-        status = read_older_state(s, older_backup);
-    }
+    const int status = undelete_step_back(s->u, s->compacted, s->older_backup, read_older_state, s);
     return status == CLI_OK ? CLI_OK : cli_fail(status, "could not search the older backups for the deletion");
 }
 
 int source_fail_without_start(const struct object_source *s)
 {
     const struct undelete *u = s->u;
-    return cli_fail(CLI_ERROR,
-                    "%s does not have %s from just before its deletion (searched revisions %" PRId64 " to %" PRId64
-                    "). Pass --at with an earlier time, or an older snapshot",
-                    redact_url(u->arena, u->from), u->range, s->compacted, s->newest);
+    return cli_fail(
+        CLI_ERROR,
+        "%s does not have %s from just before its deletion (%s). Pass --at with an earlier time, or an older snapshot",
+        redact_url(u->arena, u->from), u->range, undelete_searched(u, s->compacted, s->newest));
 }
 
 static struct source_version backup_version(const struct source_key *k, int64_t revision)
@@ -258,7 +253,7 @@ static struct source_version backup_version(const struct source_key *k, int64_t 
 
 int source_open(struct object_source *s, struct undelete *u, struct object_id focus)
 {
-    *s = (struct object_source){.u = u, .focus = focus, .is_backup = *u->from != '\0'};
+    *s = (struct object_source){.u = u, .focus = focus, .is_backup = *u->from != '\0', .parent_hint = ""};
     keymap_init(&s->map, 0);
     u->start = bytes_str(RESOURCE_REGISTRY);
     u->end = arena_prefix_end(u->arena, u->start);
@@ -310,7 +305,12 @@ int source_check_is_latest(const struct object_source *s, const struct source_ke
     if (s->lacks_start) {
         return source_fail_without_start(s);
     }
-    return s->offline ? CLI_OK : undelete_check_is_latest(s->u, k->last_deletion, is_selected, &selection);
+    const int status =
+        s->offline ? CLI_OK : undelete_check_is_latest(s->u, k->last_deletion, s->newest, is_selected, &selection);
+    if (status == CLI_OK) {
+        undelete_warn_of_gaps(s->u);
+    }
+    return status;
 }
 
 int source_list(struct object_source *s)

@@ -37,7 +37,7 @@ struct object_source {
 
     /* A backup has the history since one compaction. The search for a deletion steps back through the earlier ones. */
     struct arena versions;
-    int64_t older_backup; /* the revision of the newest backup before `compacted`; 0 = none, or the search has ended */
+    int64_t older_backup; /* see undelete_older_backup; also 0 once the search has ended */
     int64_t newest;       /* the end of the first state that was read */
     int steps_back;
     const char *parent_hint;

@@ -70,8 +70,8 @@ static int find_resource(const struct object_source *s, struct object_id *select
         return cli_fail(
             CLI_ERROR,
             "found no objects of a resource named %s. Check the name with \"kubectl api-resources\". For an "
-            "older deletion, pass --from with a backup, and --at with a time before it",
-            resource_word(arena, typed));
+            "older deletion, pass --from with a backup, and --at with a time before it%s",
+            resource_word(arena, typed), s->parent_hint);
     }
     if (count > 1) {
         return cli_fail(CLI_ERROR, "several resources are named %s. Use one of these:%s", resource_word(arena, typed),
@@ -163,10 +163,11 @@ static int fail_no_deletion(const struct object_source *s)
         return source_fail_without_start(s);
     }
     return cli_fail(CLI_ERROR,
-                    "found no deletion for %s in %s (searched revisions %" PRId64 " to %" PRId64
-                    "). Check the name. For an older deletion, pass --at with a time at which it still existed, or an "
+                    "found no deletion for %s in %s (%s). Check the name. For an older deletion, pass --at with a time "
+                    "at which it still existed, or an "
                     "older snapshot%s",
-                    u->range, redact_url(u->arena, u->from), s->compacted, s->newest, s->parent_hint);
+                    u->range, redact_url(u->arena, u->from), undelete_searched(u, s->compacted, s->newest),
+                    s->parent_hint);
 }
 
 static void warn_end_of_backup(const struct object_source *s)
