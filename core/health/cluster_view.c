@@ -96,6 +96,20 @@ bool member_has_full_disk(const struct cluster_view *view, const struct member_v
     return member->vitals->disk_full;
 }
 
+bool view_needs_full_voter(const struct cluster_view *view)
+{
+    size_t full = 0, others = 0;
+    view_each(member, view)
+    {
+        if (member->learner || member->presence == PRESENCE_DOWN || member->presence == PRESENCE_RESTARTING) {
+            continue;
+        }
+        full += member->vitals->disk_full;
+        others += !member->vitals->disk_full;
+    }
+    return full > 0 && others < view->quorum;
+}
+
 bool member_has_slow_disk(const struct cluster_view *view, const struct member_view *member)
 {
     const Kedgepb__Pace *syncs = member->vitals->syncs;

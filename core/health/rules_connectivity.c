@@ -116,7 +116,8 @@ static const char *network_advice(const struct cluster_view *view, struct member
 
 static const char *absence(const struct cluster_view *view, struct member_set members, const char *state)
 {
-    return view_printf(view, "%s%s %s %s.", view->leader == 0 ? "" : "The cluster is available, but ",
+    const bool is_available = view->leader != 0 && !view_needs_full_voter(view);
+    return view_printf(view, "%s%s %s %s.", is_available ? "The cluster is available, but " : "",
                        view_names(view, members), is_or_are(members), state);
 }
 

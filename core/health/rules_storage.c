@@ -452,6 +452,30 @@ static void check_free_space(struct report *report)
                    "free up disk space, or enlarge the volume");
 }
 
+/* Without an alarm. A member that has used up its reserve cannot store one. */
+static void report_full_disks(struct report *report, struct member_set full)
+{
+    const struct cluster_view *view = report->view;
+    if (full.count == 0) {
+        return;
+    }
+    if (view->leader != 0 && view_needs_full_voter(view)) {
+        Kedgepb__Finding *finding = report_finding(
+            report, FINDING_DISK_FULL, full,
+            view_printf(
+                view,
+                "The disk is full on %s. Writes fail, because the running members with free space are not a quorum.",
+                view_names(view, full)),
+            "free up disk space; writes then resume automatically");
+        finding->severity = KEDGEPB__SEVERITY__CRITICAL;
+        return;
+    }
+    report_finding(report, FINDING_DISK_FULL, full,
+                   view_printf(view, "The disk is full on %s%s.", view_names(view, full),
+                               view->leader != 0 ? "; the other members continue to accept writes" : ""),
+                   "free up disk space; the member then catches up automatically");
+}
+
 void check_space(struct report *report)
 {
     const struct cluster_view *view = report->view;
@@ -462,14 +486,7 @@ void check_space(struct report *report)
     check_free_space(report);
     check_small_quotas(report);
     if (names == NULL) {
-        if (full.count > 0) {
-            report_finding(report, FINDING_DISK_FULL, full,
-                           view_printf(view, "The disk is full on %s%s.", view_names(view, full),
-                                       view->leader == 0 || full.count == view->count
-                                           ? ""
-                                           : "; the other members continue to accept writes"),
-                           "free up disk space; the member then catches up automatically");
-        }
+        report_full_disks(report, full);
         check_quota(report);
     } else if (full.count > 0) {
         report_finding(report, FINDING_NOSPACE_ALARM, full,

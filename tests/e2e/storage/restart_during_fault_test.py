@@ -81,6 +81,24 @@ def test_a_restart_with_a_full_disk(full):
 
 
 @pytest.mark.root
+def test_status_says_that_writes_fail_if_the_quorum_needs_the_full_member(full):
+    cluster, member, space = full
+    survivor, lost, _ = cluster.members
+    cluster.kill(survivor, lost)
+    member.begin()
+    survivor.begin()
+
+    def status():
+        out = programs.kedgectl("status", endpoints=survivor.endpoint).out
+        return "is not answering" in out and "Writes fail" in out and out
+
+    out = wait_for("the finding", status, 60)
+    check("is available" not in out and "continue to accept" not in out, out)
+    os.unlink(space)
+    wait_for("a write", lambda: programs.ctl(survivor, "put", "k", "v").status == 0, 60)
+
+
+@pytest.mark.root
 def test_a_full_member_that_missed_auth_enable_serves_nothing_itself(full):
     cluster, member, _ = full
     other = cluster.members[0]

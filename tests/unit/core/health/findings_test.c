@@ -813,6 +813,18 @@ static void test_full_disks_are_not_reported_as_slow_or_stalled(void **state)
     expect("no-leader/critical/c nospace-alarm/critical/c slow-disk/warning/a", "the disk is full on c.");
 }
 
+static void test_a_full_member_is_no_part_of_a_quorum(void **state)
+{
+    (void)state;
+    m[A].vitals.disk_full = true;
+    lose(C, CAUSE(NOT_LISTENING));
+    const struct diagnosis d = diagnose(&arena, members, count);
+    assert_string_equal(d.findings[d.finding_count - 1]->sentence, "c is not answering.");
+    expect("disk-full/critical/a member-down/warning/c", "The disk is full on a. Writes fail");
+    m[A].vitals.disk_full = members[A].learner = true;
+    expect("disk-full/warning/a", "continue to accept writes");
+}
+
 static void test_few_large_objects_are_a_flood_but_their_history_is_not(void **state)
 {
     (void)state;
@@ -1155,6 +1167,7 @@ int main(void)
         cmocka_unit_test_setup(test_planned_states_are_no_findings, set_up),
         cmocka_unit_test_setup(test_stray_handshakes_and_enough_space_are_healthy, set_up),
         cmocka_unit_test_setup(test_full_disks_are_not_reported_as_slow_or_stalled, set_up),
+        cmocka_unit_test_setup(test_a_full_member_is_no_part_of_a_quorum, set_up),
         cmocka_unit_test_setup(test_few_large_objects_are_a_flood_but_their_history_is_not, set_up),
         cmocka_unit_test_setup(test_a_full_database_without_room_to_defragment_needs_disk_space_first, set_up),
         cmocka_unit_test_setup(test_quota_findings_name_the_prefix_and_the_remedy, set_up),
