@@ -107,7 +107,10 @@ static const char *refuse(const struct planning *p)
     const char *earlier = NULL, *later = "";
     for (size_t i = 0; i < p->lineage->backup_count; i++) {
         const struct backup_manifest *backup = &p->lineage->backups[i];
-        const struct backup_point start = {backup->index, backup->revision, backup_manifest_state_s(backup)};
+        struct backup_point start = {backup->index, backup->revision, backup_manifest_state_s(backup)};
+        if (backup->state_s != 0 && backup_manifest_since_s(backup) > p->aim.time_s) {
+            start.time_s = backup_manifest_since_s(backup); /* its history reaches back that far */
+        }
         if (is_usable(p, backup) && !is_before(backup, p->aim)) {
             later = arena_printf(p->arena, "; the nearest later point is %s (%s)", point_text(p, start), backup->name);
         } else if (is_usable(p, backup) && earlier == NULL) {

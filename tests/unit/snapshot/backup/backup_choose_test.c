@@ -340,6 +340,16 @@ static void test_a_time_in_no_lineage_gets_the_nearest_point(void **state)
     expect_refusal(f, at_second(50), "try again after their --backup-log interval");
 }
 
+static void test_the_nearest_later_time_is_where_a_history_begins(void **state)
+{
+    struct fixture *f = *state;
+    add_backup(f, 10, 10);
+    snprintf(f->writer.moments, sizeof f->writer.moments, "5:2,20:4");
+    add_backup(f, 30, 50);
+    expect_refusal(f, at_second(20), "the nearest later point is 2026-11-23T12:00:30Z");
+    expect_choice(f, at_second(30), PRODUCTION, 30);
+}
+
 static void test_the_later_of_two_restores_of_one_parent_is_recommended(void **state)
 {
     fork_production(*state, KV_LINEAGE_RESTORE, 12, HERE);
@@ -542,6 +552,7 @@ int main(void)
         TEST(test_a_chain_of_restores_gets_a_recommendation),
         TEST(test_a_point_in_two_lineages_or_in_none_gets_no_recommendation),
         TEST(test_a_time_in_no_lineage_gets_the_nearest_point),
+        TEST(test_the_nearest_later_time_is_where_a_history_begins),
         TEST(test_the_later_of_two_restores_of_one_parent_is_recommended),
         TEST(test_a_restore_from_a_snapshot_file_is_current_without_a_parent),
         TEST(test_a_snapshot_file_from_before_all_backups_leaves_them_current),
