@@ -48,9 +48,9 @@ static const char *describe_own_loss(const struct site *site, const struct resto
     const bool same_log = t->source.parent_lineage == old->lineage || old->lineage == 0;
     if (same_log && past->reached.index != 0 && old->last.index > past->reached.index) {
         return arena_printf(site->arena,
-                            "This member's own log has %" PRIu64
-                            " more entries, and the restore leaves out the later writes in them.",
-                            old->last.index - past->reached.index);
+                            "This member's own log reaches Raft index %" PRIu64
+                            ", and the restore leaves out the later writes.",
+                            old->last.index);
     }
     return "";
 }
