@@ -195,13 +195,14 @@ def test_a_compacted_deletion_is_found_in_the_wal_archive(directory, within_dele
     compact_and_back_up(m, began + 1 if within_deletion else None)
 
     def found():
+        """While the archive lags, the command uses what it has, and warns."""
         result = undelete(m, SHOP, source)
-        return result.status == 0 and result
+        return result.status == 0 and "Warning" not in result.errors and result
 
     for _ in range(2):
         result = wait_for("the deletion in the WAL archive", found, pause=0.3)
         check_equal("the objects", names(result), ["shop", "a", "top"])
-        check(f"from revision {began - 1} " in result.errors and "Warning" not in result.errors, result.errors)
+        check(f"from revision {began - 1} " in result.errors, result.errors)
         compact_and_back_up(m)
     wait_for("the last compaction in the WAL archive", found, pause=0.3)
     for resource in ("widgets/top", "widgets"):
@@ -220,6 +221,26 @@ def test_a_compacted_deletion_is_undone_from_an_older_backup(directory):
     result = undelete(m, SHOP, source)
     check_equal("the objects", names(result), ["shop", "a"])
     check(f"revision {last}" in result.errors and "later changes are not included" in result.errors, result.errors)
+
+
+def test_the_wal_archive_is_used_up_to_a_gap(directory):
+    m, source = with_backups(directory, "--backup-log=1s")
+
+    def wait_for_segment(revision):
+        wait_for("the WAL archive", lambda: list(Path(directory).glob(f"*-r{revision}-*.wal*")))
+        return set(Path(directory).glob("*.wal*"))
+
+    last = fill(m, {"configmaps/shop/a": config_map("a")})
+    kept = wait_for_segment(last)
+    later = {"configmaps/shop/a": config_map("a"), "configmaps/shop/b": config_map("b")}
+    fill(m, later)
+    delete_namespace(m, later)
+    compact_and_back_up(m)
+    for segment in wait_for_segment(store(m, "namespaces/other", custom("other"))) - kept:
+        segment.unlink()
+    result = undelete(m, SHOP, source)
+    check_equal("the objects", names(result), ["shop", "a"])
+    check(f"only up to revision {last}" in result.errors, result.errors)
 
 
 def test_a_gap_may_hide_a_later_deletion(directory):
