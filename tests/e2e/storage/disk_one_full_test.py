@@ -160,4 +160,11 @@ def test_the_last_member_gives_a_snapshot_from_a_full_disk(cluster, folder):
     for member in others:
         member.kill()
     wait_for("the loss of the leader", lambda: status_of(small).leader == 0)
-    programs.said(small, "snapshot", "save", os.path.join(small.folder, "last.db"))
+
+    def save():
+        """With the tests' short election timeout, the leader can be lost before a probe has shown that the others are gone."""
+        result = programs.ctl(small, "snapshot", "save", os.path.join(small.folder, "last.db"))
+        check(result.status == 0 or "forwarded to a member that no longer serves" in result.errors, result)
+        return result.status == 0
+
+    wait_for("a snapshot", save, 10)
