@@ -1,6 +1,7 @@
 """kedgectl undelete --namespace and --resource on stored objects of our own. deleted_objects_test.py runs them with Kubernetes."""
 
 import json
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -224,21 +225,24 @@ def test_a_compacted_deletion_is_undone_from_an_older_backup(directory):
 
 
 def test_the_wal_archive_is_used_up_to_a_gap(directory):
-    m, source = with_backups(directory, "--backup-log=1s")
+    m, _ = with_backups(directory, "--backup-log=1s")
+    copy = Path(m.folder, "copy")  # the member would close a gap in its own destination
+    copy.mkdir()
 
-    def wait_for_segment(revision):
-        wait_for("the WAL archive", lambda: list(Path(directory).glob(f"*-r{revision}-*.wal*")))
-        return set(Path(directory).glob("*.wal*"))
+    def copy_files(*patterns):
+        for pattern in patterns:
+            for path in Path(directory).glob(f"kedge-{pattern}"):
+                shutil.copy(path, copy)
 
     last = fill(m, {"configmaps/shop/a": config_map("a")})
-    kept = wait_for_segment(last)
+    lineages.archived(m)
+    copy_files("*.wal*")
     later = {"configmaps/shop/a": config_map("a"), "configmaps/shop/b": config_map("b")}
     fill(m, later)
     delete_namespace(m, later)
     compact_and_back_up(m)
-    for segment in wait_for_segment(store(m, "namespaces/other", custom("other"))) - kept:
-        segment.unlink()
-    result = undelete(m, SHOP, source)
+    copy_files("*.db", "*.json")
+    result = undelete(m, SHOP, f"--from={copy}")
     check_equal("the objects", names(result), ["shop", "a"])
     check(f"only up to revision {last}" in result.errors, result.errors)
 
