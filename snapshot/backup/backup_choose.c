@@ -2,69 +2,17 @@
 #include "snapshot/backup/backup_choose.h"
 
 #include "base/canary.h"
+#include "snapshot/backup/backup_ancestry.h"
 #include <inttypes.h>
 
 /* --- ancestry ----------------------------------------------------------------------------------------------------- */
-
-/* Returns the parent only if this lineage is known to continue its history; otherwise NULL. */
-static const struct backup_lineage *parent_of(const struct backup_catalog *catalog,
-                                              const struct backup_lineage *lineage)
-{
-    const struct kv_lineage *about = &lineage->about;
-    bool known = about->parent != 0 && about->parent != about->id && about->origin != KV_LINEAGE_DIVERGED;
-    return known ? backup_catalog_lineage(catalog, about->parent) : NULL;
-}
-
-static bool has_url(const char *list, const char *url, size_t len)
-{
-    for (const char *p = list; *p != '\0'; p += *p == ',') {
-        size_t here = strcspn(p, ",");
-        if (here == len && memcmp(p, url, len) == 0) {
-            return true;
-        }
-        p += here;
-    }
-    return false;
-}
-
-static bool took_place_of(const struct backup_lineage *child, const struct backup_lineage *parent)
-{
-    const char *theirs = parent->backup_count > 0 ? parent->backups[0].peer_urls : "";
-    for (const char *p = child->backups[0].peer_urls; *p != '\0'; p += *p == ',') {
-        size_t len = strcspn(p, ",");
-        if (has_url(theirs, p, len)) {
-            return true;
-        }
-        p += len;
-    }
-    return child->cluster_id == parent->cluster_id;
-}
-
-static bool kept_running(const struct backup_lineage *child, const struct backup_lineage *parent)
-{
-    const struct backup_point *seen = &child->backups[0].parent_end;
-    return parent->end.index > seen->index || parent->end.time_s > seen->time_s;
-}
-
-static bool replaces(const struct backup_lineage *child, const struct backup_lineage *parent,
-                     struct backup_restore_goal aim)
-{
-    if (child->about.origin == KV_LINEAGE_UPGRADE) { /* both share one log during a rolling upgrade */
-        return child->end.index >= parent->end.index && child->end.revision >= parent->end.revision;
-    }
-    bool has_more = parent->end.revision > child->about.fork_revision;
-    /* --force-new-cluster drops the parent's later revisions, but a request for one of them is ambiguous. */
-    bool given_up =
-        child->about.origin == KV_LINEAGE_FORCE_NEW && (aim.revision == 0 || aim.revision > parent->end.revision);
-    return took_place_of(child, parent) && !kept_running(child, parent) && (!has_more || given_up);
-}
 
 static const struct backup_lineage *successor_for(const struct backup_catalog *catalog,
                                                   const struct backup_lineage *lineage, struct backup_restore_goal aim)
 {
     for (size_t i = 0; i < catalog->count; i++) {
         const struct backup_lineage *child = &catalog->lineages[i];
-        if (parent_of(catalog, child) == lineage && replaces(child, lineage, aim)) {
+        if (backup_parent_of(catalog, child) == lineage && backup_replaces(child, lineage, aim)) {
             return child;
         }
     }
@@ -83,8 +31,8 @@ const struct backup_lineage *backup_restore_that_left_out(const struct backup_ca
     const struct backup_lineage *latest = NULL;
     for (size_t i = 0; lineage != NULL && i < catalog->count; i++) {
         const struct backup_lineage *child = &catalog->lineages[i];
-        if (child->about.origin == KV_LINEAGE_RESTORE && parent_of(catalog, child) == lineage &&
-            child->about.fork_revision < revision && took_place_of(child, lineage) &&
+        if (child->about.origin == KV_LINEAGE_RESTORE && backup_parent_of(catalog, child) == lineage &&
+            child->about.fork_revision < revision && backup_took_place_of(child, lineage) &&
             (latest == NULL || child->about.start_s > latest->about.start_s)) {
             latest = child;
         }
@@ -105,35 +53,17 @@ static size_t path_to(const struct backup_catalog *catalog, const struct backup_
     size_t count = 0;
     for (const struct backup_lineage *at = head; at != NULL && count < catalog->count;) {
         path[count++] = at;
-        at = starts_after(at, aim) ? parent_of(catalog, at) : NULL;
+        at = starts_after(at, aim) ? backup_parent_of(catalog, at) : NULL;
     }
     return count;
-}
-
-/* Like replaces, but the child may have left out its parent's last revisions, as a point-in-time restore does. */
-static bool follows(const struct backup_lineage *child, const struct backup_lineage *parent)
-{
-    if (child->about.origin == KV_LINEAGE_UPGRADE) {
-        return replaces(child, parent, (struct backup_restore_goal){0});
-    }
-    return took_place_of(child, parent) && !kept_running(child, parent);
-}
-
-static bool descends_from(const struct backup_catalog *catalog, const struct backup_lineage *lineage,
-                          const struct backup_lineage *ancestor)
-{
-    for (size_t i = 0; i < catalog->count && lineage != NULL && lineage != ancestor; i++) {
-        lineage = parent_of(catalog, lineage);
-    }
-    return lineage == ancestor;
 }
 
 /* A lineage that is no ancestor comes from a restore that was given up, and must have ended before `last` started. */
 static bool comes_last(const struct backup_catalog *catalog, const struct backup_lineage *last)
 {
     for (const struct backup_lineage *other = catalog->lineages; other < catalog->lineages + catalog->count; other++) {
-        if (!descends_from(catalog, last, other) &&
-            (descends_from(catalog, other, last) || other->end.time_s > last->about.start_s)) {
+        if (!backup_descends_from(catalog, last, other) &&
+            (backup_descends_from(catalog, other, last) || other->end.time_s > last->about.start_s)) {
             return false;
         }
     }
@@ -146,122 +76,14 @@ static const struct backup_lineage *last_of_succession(const struct backup_catal
     const struct backup_lineage *last = NULL;
     size_t roots = 0;
     for (const struct backup_lineage *child = catalog->lineages; child < catalog->lineages + catalog->count; child++) {
-        const struct backup_lineage *parent = parent_of(catalog, child);
-        if (parent != NULL && !follows(child, parent)) {
+        const struct backup_lineage *parent = backup_parent_of(catalog, child);
+        if (parent != NULL && !backup_follows(child, parent)) {
             return NULL;
         }
         roots += parent == NULL;
         last = comes_last(catalog, child) ? child : last;
     }
     return roots == 1 ? last : NULL;
-}
-
-/* Whether the lineage took over from its parent, even at an earlier revision, and none has taken over from it. */
-static bool has_taken_over(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
-{
-    const struct backup_lineage *parent = parent_of(catalog, lineage);
-    for (const struct backup_lineage *other = catalog->lineages; other < catalog->lineages + catalog->count; other++) {
-        const struct backup_lineage *its_parent = parent_of(catalog, other);
-        const bool is_later_sibling = its_parent == parent && other->about.start_s > lineage->end.time_s;
-        if (its_parent != NULL && (its_parent == lineage || is_later_sibling) && follows(other, its_parent)) {
-            return false;
-        }
-    }
-    return parent != NULL && follows(lineage, parent);
-}
-
-static const struct backup_lineage *root_of(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
-{
-    for (size_t i = 0; i < catalog->count && parent_of(catalog, lineage) != NULL; i++) {
-        lineage = parent_of(catalog, lineage);
-    }
-    return lineage;
-}
-
-/* The last revision that a lineage shares with one of its ancestors. */
-static int64_t fork_from(const struct backup_catalog *catalog, const struct backup_lineage *lineage,
-                         const struct backup_lineage *ancestor)
-{
-    for (size_t i = 0; i < catalog->count && parent_of(catalog, lineage) != ancestor; i++) {
-        lineage = parent_of(catalog, lineage);
-    }
-    return lineage->about.fork_revision;
-}
-
-static bool is_later_bootstrap(const struct backup_lineage *other, const struct backup_lineage *lineage)
-{
-    return other->about.origin == KV_LINEAGE_BOOTSTRAP && other->about.start_s > lineage->about.start_s;
-}
-
-/* A snapshot file does not name its lineage. It may be from a cluster that started empty by accident. */
-static bool file_seems_from(const struct backup_catalog *catalog, const struct backup_lineage *restored,
-                            const struct backup_lineage *lineage)
-{
-    for (size_t i = 0; i < catalog->count; i++) {
-        if (is_later_bootstrap(&catalog->lineages[i], lineage)) {
-            return false;
-        }
-    }
-    return lineage->backup_count == 0 ||
-           restored->about.fork_revision >= lineage->backups[lineage->backup_count - 1].revision;
-}
-
-/* For two lineages of which neither descends from the other. */
-static bool shares_data_with(const struct backup_catalog *catalog, const struct backup_lineage *other,
-                             const struct backup_lineage *lineage)
-{
-    const struct backup_lineage *its_root = root_of(catalog, other), *own_root = root_of(catalog, lineage);
-    const struct kv_lineage *root = &its_root->about;
-    if (its_root == own_root) {
-        return true;
-    }
-    if (root->parent != 0) { /* the parent was pruned, or the lineage has diverged from it */
-        return root->parent == own_root->about.parent || root->parent == lineage->about.id;
-    }
-    return other->cluster_id == lineage->cluster_id && root->origin != KV_LINEAGE_BOOTSTRAP &&
-           file_seems_from(catalog, its_root, lineage);
-}
-
-/* Later files alone prove nothing, because they may be from a drill, or from a cluster that started empty by accident. */
-static bool outlives(const struct backup_catalog *catalog, const struct backup_lineage *other,
-                     const struct backup_lineage *lineage)
-{
-    if (other == lineage || backup_lineage_newest_good(other) == NULL) {
-        return false;
-    }
-    if (descends_from(catalog, other, lineage)) {
-        return parent_of(catalog, other) == lineage && follows(other, lineage);
-    }
-    if (descends_from(catalog, lineage, other)) {
-        return other->end.time_s > lineage->end.time_s && other->end.revision > fork_from(catalog, lineage, other);
-    }
-    return other->about.start_s > lineage->end.time_s && shares_data_with(catalog, other, lineage) &&
-           took_place_of(other, lineage);
-}
-
-const struct backup_lineage *backup_outlived_by(const struct backup_catalog *catalog,
-                                                const struct backup_lineage *lineage)
-{
-    for (size_t i = catalog->count; i-- > 0;) {
-        if (outlives(catalog, &catalog->lineages[i], lineage)) {
-            return &catalog->lineages[i];
-        }
-    }
-    return NULL;
-}
-
-bool backup_is_current(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
-{
-    if (has_taken_over(catalog, lineage)) {
-        return true;
-    }
-    return backup_lineage_newest_good(lineage) != NULL && backup_outlived_by(catalog, lineage) == NULL;
-}
-
-bool backup_are_related(const struct backup_catalog *catalog, const struct backup_lineage *a,
-                        const struct backup_lineage *b)
-{
-    return a->cluster_id == b->cluster_id || root_of(catalog, a) == root_of(catalog, b);
 }
 
 size_t backup_archived_spans(struct arena *arena, const struct backup_catalog *catalog,
@@ -281,7 +103,7 @@ size_t backup_archived_spans(struct arena *arena, const struct backup_catalog *c
             all[count++] = (struct backup_span){own[s].from_s, own[s].to_s < until_s ? own[s].to_s : until_s};
         }
         until_s = lineage->about.start_s;
-        lineage = parent_of(catalog, lineage);
+        lineage = backup_parent_of(catalog, lineage);
     }
     *out = all;
     return backup_spans_join(all, count);
@@ -369,7 +191,7 @@ static bool covers_time(const struct choosing *c, const struct backup_lineage *l
         return aim.time_s <= lineage->end.time_s;
     }
     struct backup_plan inherited;
-    return parent_of(c->catalog, lineage) == NULL &&
+    return backup_parent_of(c->catalog, lineage) == NULL &&
            backup_plan_make(c->arena, lineage, NULL, aim, false, &inherited) == NULL;
 }
 
@@ -517,7 +339,7 @@ static void add_warning(struct arena *arena, struct backup_plan *plan, const cha
 static void warn_of_given_up(struct arena *arena, const struct backup_catalog *catalog, struct backup_plan *plan)
 {
     const struct backup_lineage *child = plan->lineage, *parent;
-    for (size_t i = 0; i < catalog->count && (parent = parent_of(catalog, child)) != NULL; i++, child = parent) {
+    for (size_t i = 0; i < catalog->count && (parent = backup_parent_of(catalog, child)) != NULL; i++, child = parent) {
         if (child->about.origin == KV_LINEAGE_FORCE_NEW && parent->end.revision > child->about.fork_revision) {
             add_warning(arena, plan,
                         arena_printf(arena,

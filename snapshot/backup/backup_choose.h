@@ -1,13 +1,8 @@
 /* Chooses the lineage of a destination that a restore uses. The choice follows the ancestry if that leaves one
  * candidate. Otherwise it fails and lists the lineages: a wrong guess would look like a successful restore.
  *
- * A lineage has replaced its parent if all of this holds:
- *   - It took the parent's place: it has the parent's cluster ID, or one of its peer URLs. A drill runs elsewhere.
- *   - The parent has written nothing to the destination since the lineage took its first backup.
- *   - The parent has no revisions after the fork. --force-new-cluster is exempt: it drops those on purpose, and
- *     the restore warns of that.
- * The lineages that nothing has replaced are the heads. A point before a head started belongs to its ancestors, so
- * several heads can still agree on one lineage. */
+ * The lineages that nothing has replaced (see backup_replaces) are the heads. A point before a head started belongs
+ * to its ancestors, so several heads can still agree on one lineage. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_CHOOSE_H
 #define SNAPSHOT_BACKUP_BACKUP_CHOOSE_H
 
@@ -36,11 +31,6 @@ uint64_t backup_recommend(struct arena *arena, const struct backup_catalog *cata
 /* The lineage that has replaced this one; NULL = it is a head. */
 const struct backup_lineage *backup_successor(const struct backup_catalog *catalog,
                                               const struct backup_lineage *lineage);
-/* The latest lineage that has a good backup, and whose cluster ran on with related data after this one; NULL = none. */
-const struct backup_lineage *backup_outlived_by(const struct backup_catalog *catalog,
-                                                const struct backup_lineage *lineage);
-/* Whether the lineage may be a running cluster's: it was the last to take over, or no related lineage has outlived it. */
-bool backup_is_current(const struct backup_catalog *catalog, const struct backup_lineage *lineage);
 
 /* The lineage of the latest restore from `lineage` that ended before `revision` and took its place; NULL if there is none,
  * or if `lineage` is NULL. */
@@ -51,10 +41,6 @@ const struct backup_lineage *backup_restore_that_left_out(const struct backup_ca
  * to disjoint spans in ascending order, in the arena, and returns their number. */
 size_t backup_archived_spans(struct arena *arena, const struct backup_catalog *catalog,
                              const struct backup_lineage *lineage, struct backup_span **out);
-
-/* True if the two have the same cluster id or a common ancestor. */
-bool backup_are_related(const struct backup_catalog *catalog, const struct backup_lineage *a,
-                        const struct backup_lineage *b);
 
 /* Describes a lineage's origin, such as "restore from 1f0c… at revision 7". */
 const char *backup_origin_text(struct arena *arena, const struct backup_lineage *lineage);

@@ -2,7 +2,9 @@
 #include "base/text/gotext.h"
 #include "cmd/files/destination.h"
 #include "cmd/kedgeutl/backup/commands.h"
+#include "snapshot/backup/backup_ancestry.h"
 #include "snapshot/backup/backup_chain.h"
+#include "snapshot/backup/backup_current.h"
 #include "snapshot/backup/backup_retain.h"
 #include <inttypes.h>
 #include <stdio.h>

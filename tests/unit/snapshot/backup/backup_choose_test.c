@@ -1,5 +1,6 @@
 /* Which lineage, backup and segments a restore takes from a destination, and when it refuses. */
 #include "snapshot/backup/backup_choose.h"
+#include "snapshot/backup/backup_current.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -277,16 +278,18 @@ static void test_a_second_bump_goes_past_the_first(void **state)
     assert_int_equal(backup_bump(&f->catalog, f->plan.lineage, 15, 10), 30); /* the child is at revision 30 */
 }
 
-/* At second 200, a third lineage starts on production's hosts. It takes a backup at revision 50. */
+/* At second 200, a third lineage starts on production's hosts. It takes a backup at revision 50. A parent of 0 means a
+ * restore of a snapshot file. */
 static void restore_again(struct fixture *f, uint64_t parent, int64_t fork_revision)
 {
-    assert_non_null(choose(f, latest));
+    choose(f, latest);
+    const struct backup_lineage *source = backup_catalog_lineage(&f->catalog, parent);
     f->writer.lineage = (struct kv_lineage){.id = THIRD,
                                             .origin = KV_LINEAGE_RESTORE,
                                             .parent = parent,
                                             .fork_revision = fork_revision,
                                             .start_s = NOON + 200};
-    f->writer.parent_end = backup_catalog_lineage(&f->catalog, parent)->end;
+    f->writer.parent_end = source != NULL ? source->end : (struct backup_point){0};
     add_backup(f, 50, 210);
 }
 
@@ -368,21 +371,10 @@ static bool is_current(struct fixture *f, uint64_t id)
     return backup_is_current(&f->catalog, backup_catalog_lineage(&f->catalog, id));
 }
 
-/* parent 0 = from a snapshot file. */
-static void restore_as_third(struct fixture *f, uint64_t parent, int64_t fork_revision)
-{
-    f->writer.lineage = (struct kv_lineage){.id = THIRD,
-                                            .origin = KV_LINEAGE_RESTORE,
-                                            .parent = parent,
-                                            .fork_revision = fork_revision,
-                                            .start_s = NOON + 200};
-    add_backup(f, 50, 210);
-}
-
 static void test_a_restore_from_a_snapshot_file_is_current_without_a_parent(void **state)
 {
     add_backup(*state, 10, 10);
-    restore_as_third(*state, 0, 10);
+    restore_again(*state, 0, 10);
     assert_true(is_current(*state, THIRD));
     assert_false(is_current(*state, PRODUCTION));
 }
@@ -390,7 +382,7 @@ static void test_a_restore_from_a_snapshot_file_is_current_without_a_parent(void
 static void test_a_snapshot_file_from_before_all_backups_leaves_them_current(void **state)
 {
     add_backup(*state, 10, 10);
-    restore_as_third(*state, 0, 9);
+    restore_again(*state, 0, 9);
     assert_true(is_current(*state, PRODUCTION));
 }
 
@@ -400,14 +392,14 @@ static void test_a_snapshot_file_may_be_from_a_second_bootstrap(void **state)
     add_backup(f, 10, 10);
     f->writer.lineage = (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_BOOTSTRAP, .start_s = NOON + 100};
     add_backup(f, 12, 110);
-    restore_as_third(f, 0, 12);
+    restore_again(f, 0, 12);
     assert_true(is_current(f, PRODUCTION));
 }
 
 static void test_a_pruned_parent_may_have_been_a_second_bootstrap(void **state)
 {
     add_backup(*state, 10, 10);
-    restore_as_third(*state, CHILD, 12);
+    restore_again(*state, CHILD, 12);
     assert_true(is_current(*state, PRODUCTION));
 }
 
@@ -417,7 +409,7 @@ static void test_a_later_restore_of_a_pruned_parent_outlives_an_earlier_one(void
     f->writer.lineage =
         (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_RESTORE, .parent = PRODUCTION, .start_s = NOON + 100};
     add_backup(f, 30, 110);
-    restore_as_third(f, PRODUCTION, 11);
+    restore_again(f, PRODUCTION, 11);
     assert_false(is_current(f, CHILD));
     assert_true(is_current(f, THIRD));
 }
@@ -479,6 +471,22 @@ static void test_copies_that_run_at_the_same_time_are_both_current(void **state)
     add_backup(f, 30, 110);
     assert_true(is_current(f, PRODUCTION));
     assert_true(is_current(f, CHILD));
+}
+
+static void test_a_rolled_back_copy_does_not_outlive_its_original(void **state)
+{
+    fork_production(*state, KV_LINEAGE_DIVERGED, 0, HERE);
+    assert_true(is_current(*state, PRODUCTION));
+}
+
+static void test_a_rolled_back_copy_of_a_pruned_parent_does_not_outlive_a_restore(void **state)
+{
+    struct fixture *f = *state;
+    restore_again(f, PRODUCTION, 11);
+    f->writer.lineage =
+        (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_DIVERGED, .parent = PRODUCTION, .start_s = NOON + 300};
+    add_backup(f, 12, 310);
+    assert_true(is_current(f, THIRD));
 }
 
 static void test_siblings_that_ran_at_the_same_time_get_no_recommendation(void **state)
@@ -565,6 +573,8 @@ int main(void)
         TEST(test_production_stays_current_beside_a_drill_from_its_parent),
         TEST(test_lost_data_stays_current_beside_a_second_bootstrap),
         TEST(test_copies_that_run_at_the_same_time_are_both_current),
+        TEST(test_a_rolled_back_copy_does_not_outlive_its_original),
+        TEST(test_a_rolled_back_copy_of_a_pruned_parent_does_not_outlive_a_restore),
         TEST(test_siblings_that_ran_at_the_same_time_get_no_recommendation),
         TEST(test_a_cluster_on_other_addresses_gets_no_recommendation),
         TEST(test_a_parent_that_keeps_running_prevents_a_recommendation),
