@@ -96,12 +96,18 @@ bool member_has_full_disk(const struct cluster_view *view, const struct member_v
     return member->vitals->disk_full;
 }
 
+bool voter_is_absent(const struct cluster_view *view, const struct member_view *member)
+{
+    (void)view;
+    return !member->learner && (member->presence == PRESENCE_DOWN || member->presence == PRESENCE_RESTARTING);
+}
+
 bool view_needs_full_voter(const struct cluster_view *view)
 {
     size_t full = 0, others = 0;
     view_each(member, view)
     {
-        if (member->learner || member->presence == PRESENCE_DOWN || member->presence == PRESENCE_RESTARTING) {
+        if (member->learner || voter_is_absent(view, member)) {
             continue;
         }
         full += member->vitals->disk_full;

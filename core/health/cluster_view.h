@@ -65,6 +65,7 @@ bool member_is_corrupt(const struct cluster_view *view, const struct member_view
 bool member_has_full_disk(const struct cluster_view *view, const struct member_view *member);
 bool member_has_slow_disk(const struct cluster_view *view, const struct member_view *member);
 bool voter_has_slow_disk(const struct cluster_view *view, const struct member_view *member);
+bool voter_is_absent(const struct cluster_view *view, const struct member_view *member);
 /* Whether a quorum needs a voter with a full disk. Such a voter still keeps the leader in office. */
 bool view_needs_full_voter(const struct cluster_view *view);
 const Kedgepb__Flood *view_busiest(const struct cluster_view *view); /* NULL if nothing is written */

@@ -30,12 +30,6 @@ static const struct link_problem link_problems[] = {
 
 /* --- members that do not respond ---------------------------------------------------------------------------------- */
 
-static bool is_absent_voter(const struct cluster_view *view, const struct member_view *member)
-{
-    (void)view;
-    return !member->learner && (member->presence == PRESENCE_DOWN || member->presence == PRESENCE_RESTARTING);
-}
-
 static bool is_down(const struct cluster_view *view, const struct member_view *member)
 {
     (void)view;
@@ -397,7 +391,7 @@ static void report_disks_without_leader(struct report *report, struct member_set
 static void explain_no_leader(struct report *report, struct broken_links *broken)
 {
     const struct cluster_view *view = report->view;
-    const struct member_set absent = view_select(view, is_absent_voter), slow = view_select(view, voter_has_slow_disk);
+    const struct member_set absent = view_select(view, voter_is_absent), slow = view_select(view, voter_has_slow_disk);
     struct outage outage;
     if (!quorum_can_spare(absent.count, view->voters)) {
         const char *advice = network_advice(view, absent);
@@ -426,13 +420,13 @@ static void explain_no_leader(struct report *report, struct broken_links *broken
 static bool leader_lost_quorum(const struct cluster_view *view)
 {
     const struct member_view *leader = view_member(view, view->leader);
-    if (leader == NULL || quorum_can_spare(view_select(view, is_absent_voter).count, view->voters)) {
+    if (leader == NULL || quorum_can_spare(view_select(view, voter_is_absent).count, view->voters)) {
         return false;
     }
     bool proven = leader->vitals->n_links > 0;
     view_each(member, view)
     {
-        proven |= is_absent_voter(view, leader) && view_link(member, leader) != NULL;
+        proven |= voter_is_absent(view, leader) && view_link(member, leader) != NULL;
     }
     return proven;
 }

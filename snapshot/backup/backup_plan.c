@@ -55,15 +55,20 @@ size_t backup_spans_join(struct backup_span *spans, size_t count)
     return count == 0 ? 0 : joined + 1;
 }
 
+/* The earliest time that a backup's own history can restore. */
+static int64_t history_start_s(const struct backup_manifest *backup)
+{
+    return backup->state_s != 0 ? backup_manifest_since_s(backup) : backup->time_s;
+}
+
 size_t backup_spans(const struct backup_lineage *lineage, struct backup_span *out)
 {
     size_t count = 0;
     for (size_t i = 0; i < lineage->backup_count; i++) {
         const struct backup_manifest *backup = &lineage->backups[i];
         if (backup_manifest_is_good(backup)) {
-            out[count++] =
-                (struct backup_span){.from_s = backup->state_s != 0 ? backup_manifest_since_s(backup) : backup->time_s,
-                                     .to_s = backup_reach(lineage, backup).end.time_s};
+            out[count++] = (struct backup_span){.from_s = history_start_s(backup),
+                                                .to_s = backup_reach(lineage, backup).end.time_s};
         }
     }
     return backup_spans_join(out, count);
@@ -108,8 +113,9 @@ static const char *refuse(const struct planning *p)
     for (size_t i = 0; i < p->lineage->backup_count; i++) {
         const struct backup_manifest *backup = &p->lineage->backups[i];
         struct backup_point start = {backup->index, backup->revision, backup_manifest_state_s(backup)};
-        if (backup->state_s != 0 && backup_manifest_since_s(backup) > p->aim.time_s) {
-            start.time_s = backup_manifest_since_s(backup); /* its history reaches back that far */
+        const int64_t since_s = p->aim.time_s != 0 ? history_start_s(backup) : 0;
+        if (since_s > p->aim.time_s) {
+            start.time_s = since_s;
         }
         if (is_usable(p, backup) && !is_before(backup, p->aim)) {
             later = arena_printf(p->arena, "; the nearest later point is %s (%s)", point_text(p, start), backup->name);

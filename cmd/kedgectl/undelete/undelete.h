@@ -103,10 +103,10 @@ struct restore_point;
 /* restore_point_reach for --from. */
 int undelete_reach(struct undelete *u, struct restore_point *past);
 /* The last revision before a state's compaction that an older backup and its WAL archive reach; 0 = there is none. */
-int64_t undelete_older_backup(const struct undelete *u, const struct restore_point *past, int64_t compacted);
+int64_t undelete_older_revision(const struct undelete *u, const struct restore_point *past, int64_t compacted);
 /* Reads the newest state from before a compaction. `read` sets *is_complete unless that revision is compacted. */
 typedef int undelete_state_reader(void *arg, int64_t revision, bool *is_complete);
-int undelete_step_back(struct undelete *u, int64_t compacted, int64_t older_backup, undelete_state_reader *read,
+int undelete_step_back(struct undelete *u, int64_t compacted, int64_t older_revision, undelete_state_reader *read,
                        void *arg);
 /* The search for a deletion stays in one lineage. Returns "", or a sentence that names the parent, with a leading period. */
 const char *undelete_parent_hint(const struct undelete *u, const struct restore_point *past);

@@ -29,7 +29,7 @@ struct state {
     struct keymap map;
     struct entry *entries;
     int64_t revision, compacted;
-    int64_t older_backup; /* see undelete_older_backup */
+    int64_t older_revision; /* see undelete_older_revision */
     const char *parent_hint;
     int64_t deleted_at, earlier_deletion; /* the last two deletions in the range; 0 = none */
 };
@@ -115,7 +115,7 @@ static void state_free(struct state *s)
     arena_free(&s->arena);
 }
 
-int64_t undelete_older_backup(const struct undelete *u, const struct restore_point *past, int64_t compacted)
+int64_t undelete_older_revision(const struct undelete *u, const struct restore_point *past, int64_t compacted)
 {
     const struct backup_lineage *lineage = past->plan.lineage;
     if (lineage == NULL || cli_given(u->session.call, "backup")) {
@@ -130,18 +130,18 @@ int64_t undelete_older_backup(const struct undelete *u, const struct restore_poi
     return 0;
 }
 
-int undelete_step_back(struct undelete *u, int64_t compacted, int64_t older_backup, undelete_state_reader *read,
+int undelete_step_back(struct undelete *u, int64_t compacted, int64_t older_revision, undelete_state_reader *read,
                        void *arg)
 {
-    CHECK(older_backup != 0 && older_backup < compacted);
+    CHECK(older_revision != 0 && older_revision < compacted);
     bool is_complete = false;
     undelete_progress(u, "Searching older backups: revision %" PRId64, compacted - 1);
     const int status = read(arg, compacted - 1, &is_complete);
     if (status != CLI_OK || is_complete) {
         return status;
     }
-    undelete_add_gap(u, older_backup + 1, compacted - 1);
-    return read(arg, older_backup, &is_complete);
+    undelete_add_gap(u, older_revision + 1, compacted - 1);
+    return read(arg, older_revision, &is_complete);
 }
 
 const char *undelete_parent_hint(const struct undelete *u, const struct restore_point *past)
@@ -166,7 +166,7 @@ static int state_read(struct undelete *u, struct backup_restore_goal aim, struct
     status = status != CLI_OK ? status : restore_point_scan(u->session.call, &past, take_row, s, &facts);
     s->revision = past.at_revision != 0 ? past.at_revision : facts.revision;
     s->compacted = facts.compact_revision;
-    s->older_backup = undelete_older_backup(u, &past, s->compacted);
+    s->older_revision = undelete_older_revision(u, &past, s->compacted);
     s->parent_hint = undelete_parent_hint(u, &past);
     restore_point_end(&past);
     if (status == CLI_OK && s->revision > facts.revision) {
@@ -254,7 +254,7 @@ static int fail_not_found(const struct state *s, int64_t deleted_at, int64_t new
 {
     const struct undelete *u = s->u;
     const char *next = "To use an older backup, pass --at or --revision";
-    if (s->older_backup == 0) {
+    if (s->older_revision == 0) {
         next = arena_printf(u->arena,
                             "Check the key and --prefix, or pass a backup that was taken while the keys existed%s",
                             s->parent_hint);
@@ -276,7 +276,7 @@ static int find_latest_deletion(struct undelete *u, struct state *s)
         if (status != CLI_OK || (u->keys.count > 0 && (known == 0 || u->deleted_at == 0))) {
             return status;
         }
-        int64_t older = s->older_backup;
+        int64_t older = s->older_revision;
         if (known != 0) {
             return fail_not_found(s, known, newest);
         }

@@ -63,7 +63,7 @@ void undelete_progress(struct undelete *u, const char *format, ...)
     u->progress_ns = now_ns;
 }
 
-/* --- reading from the server -------------------------------------------------------------------------------------- */
+/* --- gaps in the history ------------------------------------------------------------------------------------------ */
 
 void undelete_add_gap(struct undelete *u, int64_t first, int64_t last)
 {
@@ -94,6 +94,8 @@ const char *undelete_searched(const struct undelete *u, int64_t first, int64_t l
     return arena_printf(u->arena, "searched revisions %" PRId64 " to %" PRId64 "%s", first, last,
                         u->gap_first != 0 ? ", with gaps that the backups lack" : "");
 }
+
+/* --- reading from the server -------------------------------------------------------------------------------------- */
 
 int undelete_fail_compacted(const struct undelete *u, int64_t revision)
 {

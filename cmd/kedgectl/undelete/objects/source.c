@@ -178,7 +178,7 @@ static int scan(struct object_source *s, struct restore_point *past)
     s->end = past->at_revision != 0 ? past->at_revision : facts.revision;
     s->parent_hint = undelete_parent_hint(s->u, past);
     if (!undelete_has_aim(s->u) && s->steps_back < UNDELETE_MAX_STEPS_BACK) {
-        s->older_backup = undelete_older_backup(s->u, past, s->compacted);
+        s->older_revision = undelete_older_revision(s->u, past, s->compacted);
     }
     return status;
 }
@@ -213,7 +213,7 @@ static int read_older_state(void *arg, int64_t revision, bool *is_complete)
         k->previous_deletion = k->last_deletion = 0;
     }
     arena_free(&s->versions);
-    s->older_backup = 0;
+    s->older_revision = 0;
     struct restore_point past = {.aim.revision = revision};
     int status = undelete_reach(s->u, &past);
     if (status == CLI_OK) {
@@ -227,7 +227,7 @@ static int read_older_state(void *arg, int64_t revision, bool *is_complete)
 int source_step_back(struct object_source *s)
 {
     s->steps_back++;
-    const int status = undelete_step_back(s->u, s->compacted, s->older_backup, read_older_state, s);
+    const int status = undelete_step_back(s->u, s->compacted, s->older_revision, read_older_state, s);
     return status == CLI_OK ? CLI_OK : cli_fail(status, "could not search the older backups for the deletion");
 }
 
@@ -275,7 +275,7 @@ int source_get(const struct object_source *s, const struct source_key *k, int64_
         return CLI_OK;
     }
     if (s->is_backup) {
-        return s->older_backup != 0 ? SOURCE_LACKS_START : source_fail_without_start(s);
+        return s->older_revision != 0 ? SOURCE_LACKS_START : source_fail_without_start(s);
     }
     Etcdserverpb__RangeResponse *response;
     const char *error = ask(u, k->key, revision, &response);

@@ -37,8 +37,8 @@ struct object_source {
 
     /* A backup has the history since one compaction. The search for a deletion steps back through the earlier ones. */
     struct arena versions;
-    int64_t older_backup; /* see undelete_older_backup; also 0 once the search has ended */
-    int64_t newest;       /* the end of the first state that was read */
+    int64_t older_revision; /* see undelete_older_revision; also 0 once the search has ended */
+    int64_t newest;         /* the end of the first state that was read */
     int steps_back;
     const char *parent_hint;
     bool lacks_start; /* a newer state has a deletion, but not its start */

@@ -63,7 +63,7 @@ static int find_resource(const struct object_source *s, struct object_id *select
     if (status != CLI_OK) {
         return status;
     }
-    if (count == 0 && s->older_backup != 0) {
+    if (count == 0 && s->older_revision != 0) {
         return SOURCE_LACKS_DELETION;
     }
     if (count == 0) {
@@ -150,13 +150,12 @@ static int fail_no_deletion(const struct object_source *s)
 {
     const struct undelete *u = s->u;
     if (!s->is_backup) {
-        return cli_fail(
-            CLI_ERROR,
-            "the server's history has no deletion for %s. Check the name. If the deletion is compacted, add "
-            "--from with a snapshot file, a backup directory or an s3:// destination",
-            u->range);
+        return cli_fail(CLI_ERROR,
+                        "the server's history has no deletion for %s. Check the name. If the deletion is compacted, "
+                        "add --from with a snapshot file, a backup directory or an s3:// destination",
+                        u->range);
     }
-    if (s->older_backup != 0) {
+    if (s->older_revision != 0) {
         return SOURCE_LACKS_DELETION;
     }
     if (s->lacks_start) {
@@ -304,7 +303,7 @@ int target_find(struct object_source *s, struct object_id *selection)
             status = find_in_state(s, selection);
         }
     }
-    s->older_backup = 0;
+    s->older_revision = 0;
     return status;
 }
 
