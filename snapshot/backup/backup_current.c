@@ -27,38 +27,20 @@ static int64_t fork_from(const struct backup_catalog *catalog, const struct back
     return lineage->about.fork_revision;
 }
 
-/* A snapshot file does not name its lineage. It may be from a cluster that started empty by accident. */
-static bool file_seems_from(const struct backup_catalog *catalog, const struct backup_lineage *restored,
-                            const struct backup_lineage *lineage)
+/* A diverged lineage may be a rolled-back copy. A snapshot file names no lineage, so it may be from such a copy, or from
+ * a cluster that started empty by accident. Neither has a common ancestor with the lineages before it. */
+static bool have_common_ancestor(const struct backup_catalog *catalog, const struct backup_lineage *a,
+                                 const struct backup_lineage *b)
 {
-    for (size_t i = 0; i < catalog->count; i++) {
-        const struct kv_lineage *other = &catalog->lineages[i].about;
-        if (other->origin == KV_LINEAGE_BOOTSTRAP && other->start_s > lineage->about.start_s) {
-            return false;
-        }
-    }
-    return lineage->backup_count == 0 ||
-           restored->about.fork_revision >= lineage->backups[lineage->backup_count - 1].revision;
-}
-
-/* For two lineages of which neither descends from the other. */
-static bool shares_data_with(const struct backup_catalog *catalog, const struct backup_lineage *other,
-                             const struct backup_lineage *lineage)
-{
-    const struct backup_lineage *its_root = backup_root_of(catalog, other);
-    const struct backup_lineage *own_root = backup_root_of(catalog, lineage);
-    const struct kv_lineage *root = &its_root->about;
-    if (its_root == own_root) {
+    const struct kv_lineage *x = &backup_root_of(catalog, a)->about;
+    const struct kv_lineage *y = &backup_root_of(catalog, b)->about;
+    if (x == y) {
         return true;
     }
-    if (root->origin == KV_LINEAGE_DIVERGED) { /* nobody chose the writes that a rolled-back copy lacks */
+    if (x->origin == KV_LINEAGE_DIVERGED || y->origin == KV_LINEAGE_DIVERGED) {
         return false;
     }
-    if (root->parent != 0) { /* the parent was pruned */
-        return root->parent == own_root->about.parent;
-    }
-    return other->cluster_id == lineage->cluster_id && root->origin != KV_LINEAGE_BOOTSTRAP &&
-           file_seems_from(catalog, its_root, lineage);
+    return x->parent != 0 && x->parent == y->parent; /* their parent was pruned */
 }
 
 /* Later files alone prove nothing, because they may be from a drill, or from a cluster that started empty by accident. */
@@ -74,7 +56,7 @@ static bool outlives(const struct backup_catalog *catalog, const struct backup_l
     if (backup_descends_from(catalog, lineage, other)) {
         return other->end.time_s > lineage->end.time_s && other->end.revision > fork_from(catalog, lineage, other);
     }
-    return other->about.start_s > lineage->end.time_s && shares_data_with(catalog, other, lineage) &&
+    return other->about.start_s > lineage->end.time_s && have_common_ancestor(catalog, other, lineage) &&
            backup_took_place_of(other, lineage);
 }
 

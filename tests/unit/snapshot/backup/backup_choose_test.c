@@ -371,29 +371,12 @@ static bool is_current(struct fixture *f, uint64_t id)
     return backup_is_current(&f->catalog, backup_catalog_lineage(&f->catalog, id));
 }
 
-static void test_a_restore_from_a_snapshot_file_is_current_without_a_parent(void **state)
+static void test_a_restore_of_a_snapshot_file_outlives_no_lineage(void **state)
 {
     add_backup(*state, 10, 10);
-    restore_again(*state, 0, 10);
+    restore_again(*state, 0, 12);
     assert_true(is_current(*state, THIRD));
-    assert_false(is_current(*state, PRODUCTION));
-}
-
-static void test_a_snapshot_file_from_before_all_backups_leaves_them_current(void **state)
-{
-    add_backup(*state, 10, 10);
-    restore_again(*state, 0, 9);
     assert_true(is_current(*state, PRODUCTION));
-}
-
-static void test_a_snapshot_file_may_be_from_a_second_bootstrap(void **state)
-{
-    struct fixture *f = *state;
-    add_backup(f, 10, 10);
-    f->writer.lineage = (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_BOOTSTRAP, .start_s = NOON + 100};
-    add_backup(f, 12, 110);
-    restore_again(f, 0, 12);
-    assert_true(is_current(f, PRODUCTION));
 }
 
 static void test_a_pruned_parent_may_have_been_a_second_bootstrap(void **state)
@@ -562,9 +545,7 @@ int main(void)
         TEST(test_a_time_in_no_lineage_gets_the_nearest_point),
         TEST(test_the_nearest_later_time_is_where_a_history_begins),
         TEST(test_the_later_of_two_restores_of_one_parent_is_recommended),
-        TEST(test_a_restore_from_a_snapshot_file_is_current_without_a_parent),
-        TEST(test_a_snapshot_file_from_before_all_backups_leaves_them_current),
-        TEST(test_a_snapshot_file_may_be_from_a_second_bootstrap),
+        TEST(test_a_restore_of_a_snapshot_file_outlives_no_lineage),
         TEST(test_a_pruned_parent_may_have_been_a_second_bootstrap),
         TEST(test_a_later_restore_of_a_pruned_parent_outlives_an_earlier_one),
         TEST(test_a_moved_cluster_stays_current_if_the_old_one_returns_without_writes),
