@@ -282,7 +282,10 @@ static void test_a_second_bump_goes_past_the_first(void **state)
  * restore of a snapshot file. */
 static void restore_again(struct fixture *f, uint64_t parent, int64_t fork_revision)
 {
-    choose(f, latest);
+    const char *refusal = choose(f, latest);
+    if (f->catalog.count > 1) {
+        assert_non_null(refusal); /* the operator must choose a lineage */
+    }
     const struct backup_lineage *source = backup_catalog_lineage(&f->catalog, parent);
     f->writer.lineage = (struct kv_lineage){.id = THIRD,
                                             .origin = KV_LINEAGE_RESTORE,
@@ -377,6 +380,16 @@ static void test_a_restore_of_a_snapshot_file_outlives_no_lineage(void **state)
     restore_again(*state, 0, 12);
     assert_true(is_current(*state, THIRD));
     assert_true(is_current(*state, PRODUCTION));
+}
+
+static void test_a_snapshot_file_may_be_from_a_second_bootstrap(void **state)
+{
+    struct fixture *f = *state;
+    add_backup(f, 10, 10);
+    f->writer.lineage = (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_BOOTSTRAP, .start_s = NOON + 100};
+    add_backup(f, 12, 110);
+    restore_again(f, 0, 12);
+    assert_true(is_current(f, PRODUCTION));
 }
 
 static void test_a_pruned_parent_may_have_been_a_second_bootstrap(void **state)
@@ -546,6 +559,7 @@ int main(void)
         TEST(test_the_nearest_later_time_is_where_a_history_begins),
         TEST(test_the_later_of_two_restores_of_one_parent_is_recommended),
         TEST(test_a_restore_of_a_snapshot_file_outlives_no_lineage),
+        TEST(test_a_snapshot_file_may_be_from_a_second_bootstrap),
         TEST(test_a_pruned_parent_may_have_been_a_second_bootstrap),
         TEST(test_a_later_restore_of_a_pruned_parent_outlives_an_earlier_one),
         TEST(test_a_moved_cluster_stays_current_if_the_old_one_returns_without_writes),
