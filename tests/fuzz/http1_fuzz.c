@@ -14,6 +14,7 @@ static struct buffer *transcript;
 static struct taken {
     struct http1_request *request;
     uint64_t len, sum;
+    bool paused;
 } taken;
 
 static void handle(void *owner, struct http1_request *r)
@@ -34,6 +35,7 @@ static void on_body(struct http1_request *r, struct bytes data)
     for (size_t i = 0; i < data.len; i++) {
         taken.sum = taken.sum * 31 + data.data[i];
     }
+    taken.paused = true;
     http1_body_pause(r);
 }
 
@@ -66,12 +68,9 @@ static bool take(void *owner, struct http1_request *r)
 
 static void resume(void)
 {
-    while (taken.request != NULL) {
-        uint64_t before = taken.len;
+    while (taken.request != NULL && taken.paused) { /* the next pipelined request may pause, too */
+        taken.paused = false;
         http1_body_resume(taken.request);
-        if (taken.len == before) {
-            break;
-        }
     }
 }
 
