@@ -2,11 +2,12 @@
 
 import collections
 import statistics
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 SIZES = {"N": 0.1, "10N": 1.0}
 TIME, CPU = 0, 1  # the fields of a sample
 MAX_GROWTH = 15
+DECIDING_ROUNDS = 7
 MAX_SPREAD = 1.25  # no spread excuses a time that exceeds its limit by more than this factor
 # The ratios to etcd that differ from 1. docs/reference/performance.md explains those above 1, in "Where kedge gains little".
 LIMITS = {
@@ -82,6 +83,16 @@ class Row:
             ratios = filter(None, (self.ratio(size, field) for size in SIZES))
             cells.append("/".join(f"{ratio:.2f}" if ratio >= 0.01 else f"{ratio:.1g}" for ratio in ratios))
         return f"| {' | '.join([*cells, f'{growth:.1f}' if growth else ''])} |"
+
+
+def is_decided(rows: Iterable[Row], done: int, planned: int) -> bool:
+    """A row's CPU varies twofold between rounds on a shared host, so the median of more rounds decides a miss.
+
+    All of those rounds run. Stopping at the first median within the limit would favor kedge.
+    """
+    if done >= DECIDING_ROUNDS:
+        return True
+    return done == planned and not any(miss for row in rows for miss in row.misses())
 
 
 def table(groups: dict[str, list[Row]]) -> str:
