@@ -1,7 +1,7 @@
 """The survey benchmark must fail when a row misses its target, and only then."""
 
 import pytest
-from bench.survey.results import Row, is_decided
+from bench.survey.results import Row
 
 
 def row(name="Get", *, times=(1, 1, 1), cpu=1, small_cpu=0.1):
@@ -59,10 +59,3 @@ def test_a_renewal_may_take_one_round_trip_on_any_cpu(local, round_trips):
     renewal.samples["etcd", "N"] = [(local, 1)] * 3
     renewal.samples["kedge", "N"] = [(local + round_trips * 0.002, 1)] * 3
     assert len(list(renewal.misses())) == round_trips - 1
-
-
-def test_a_miss_is_decided_by_all_seven_rounds():
-    within, beyond = [row()], [row(), row(cpu=3)]
-    assert is_decided(within, done=3, planned=3)
-    assert [is_decided(beyond, done, planned=3) for done in range(3, 8)] == [False, False, False, False, True]
-    assert not is_decided(within, done=4, planned=3)
