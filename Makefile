@@ -40,7 +40,8 @@ NATIVE_BIN := $(if $(CROSS),$(if $(RELEASE),build/obj-release/bin,build),$(BIN))
 WARNINGS := -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Wmissing-prototypes -Wstrict-prototypes -Wvla
 CFLAGS   ?= -O2 -g
 CPPFLAGS += -I. -I$(GEN) -D_GNU_SOURCE $(if $(CHAOS),-DKEDGE_CHAOS)
-STD      := -std=gnu11 -fno-omit-frame-pointer -ffunction-sections -fdata-sections -pthread
+# C23. Debian 12's gcc and clang know it only as gnu2x.
+STD      := -std=gnu2x -fno-omit-frame-pointer -ffunction-sections -fdata-sections -pthread
 SANFLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) -fno-sanitize-recover=all)
 SANFLAGS += $(if $(FUZZ),-fsanitize=fuzzer-no-link)
 SANFLAGS += $(if $(COVERAGE),-fprofile-instr-generate -fcoverage-mapping -fcoverage-compilation-dir=.)

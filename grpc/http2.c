@@ -18,7 +18,7 @@
 #define RECONNECT_AGE_MS 3000 /* a client without another address would reconnect for every call */
 #define DRAIN_MS 1000         /* wait for the ack of the ping after the first GOAWAY */
 
-static const uint8_t keepalive_ping[8] = "kdgalive";
+static const uint8_t keepalive_ping[8] = {'k', 'd', 'g', 'a', 'l', 'i', 'v', 'e'};
 static const uint8_t drain_ping[8] = {1, 6, 1, 8, 0, 3, 3, 9}; /* the payload that grpc-go uses */
 
 void http2_flush(struct http2 *h)

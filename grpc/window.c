@@ -13,7 +13,7 @@
 #define PROBE_PAUSE_MS 250                      /* after a ping that has changed nothing */
 #define IDLE_MS 10000 /* after this time without a large request, another connection may take the window */
 
-static const uint8_t probe_ping[8] = "kdgwindo";
+static const uint8_t probe_ping[8] = {'k', 'd', 'g', 'w', 'i', 'n', 'd', 'o'};
 
 static size_t clamp(size_t n, size_t min, size_t max)
 {

@@ -147,7 +147,7 @@ static void report_unreachable(struct loop_later *later)
             struct peer *peer = container_of(node, struct peer, node);
             if (peer->unreachable) {
                 peer->unreachable = false;
-                t->config.events->unreachable(t->config.owner, peer->id);
+                t->config.events->report_unreachable(t->config.owner, peer->id);
                 more = true;
                 break;
             }

@@ -40,7 +40,7 @@ struct peer_events {
      * (Raft takes its own references). A RAFT_MSG_SNAPSHOT goes to the snapshot callbacks instead. */
     void (*message)(void *owner, const struct raft_message *message);
     /* A message to member `id` was dropped or lost. At most once per member and iteration. For core_unreachable. */
-    void (*unreachable)(void *owner, uint64_t id);
+    void (*report_unreachable)(void *owner, uint64_t id);
     /* Member `id` has no open stream, and its host refuses connections. Repeats while that lasts. For
      * core_peer_gone. */
     void (*gone)(void *owner, uint64_t id);

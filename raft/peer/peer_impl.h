@@ -177,7 +177,7 @@ struct peer {
     uint64_t active_since_ms, round_trip_ns;
     struct peer_counts counts;
     struct peer_failure failure;
-    bool unreachable; /* the `unreachable` callback is due */
+    bool unreachable; /* the `report_unreachable` callback is due */
     uint64_t unlogged_drops, next_drop_log_ms;
     struct loop_later freeing;
 };
@@ -196,7 +196,7 @@ struct peer_transport {
     size_t snapshot_out_count;
     struct peer_pool pool;
     struct loop_timer probe_timer;
-    struct loop_later report; /* runs the `unreachable` callbacks */
+    struct loop_later report; /* runs the `report_unreachable` callbacks */
     bool report_queued;
 };
 

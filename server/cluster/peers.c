@@ -218,7 +218,7 @@ static void message(void *owner, const struct raft_message *received)
     core_step(peers->member->core, received);
 }
 
-static void unreachable(void *owner, uint64_t id)
+static void report_unreachable(void *owner, uint64_t id)
 {
     struct peers *peers = owner;
     core_unreachable(peers->member->core, id);
@@ -392,7 +392,7 @@ static void advance(struct loop_timer *timer)
 
 static const struct peer_events events = {
     .message = message,
-    .unreachable = unreachable,
+    .report_unreachable = report_unreachable,
     .gone = gone,
     .connected = connected,
     .snapshot_reported = snapshot_reported,

@@ -106,7 +106,7 @@ static void on_snapshot_abort(void *owner, struct peer_snapshot *snapshot)
 
 static const struct peer_events events = {
     .message = on_message,
-    .unreachable = on_unreachable,
+    .report_unreachable = on_unreachable,
     .snapshot_reported = on_reported,
     .removed = on_removed,
     .was_removed = was_removed,

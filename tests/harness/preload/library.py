@@ -14,7 +14,7 @@ def gcc(name, *arguments):
     if programs.has_sanitizer():
         pytest.skip("a sanitizer's runtime cannot be preloaded over")
     result = os.path.join(tempfile.mkdtemp(), os.path.basename(name))
-    subprocess.run(["gcc", "-std=gnu11", "-O1", "-D_GNU_SOURCE", "-I.", "-Wall", "-Wextra", "-pthread", "-o", result,
+    subprocess.run(["gcc", "-std=gnu2x", "-O1", "-D_GNU_SOURCE", "-I.", "-Wall", "-Wextra", "-pthread", "-o", result,
                     f"tests/harness/preload/{name}.c", *arguments], cwd=programs.ROOT, check=True)
     return result
 
