@@ -45,7 +45,6 @@ root=$(cd ../.. && pwd)
 bin=${INTEROP_BIN:-$root/build/interop/bin}
 PATH=$PATH:/usr/local/go/bin
 export PATH
-# Only kubernetes138 may fetch another toolchain than the installed one.
 export GOTOOLCHAIN=local CGO_ENABLED=0 GOFLAGS="-mod=readonly -trimpath -buildvcs=false -p=2"
 export GOGC=400 # saves the compiler CPU time
 mkdir -p "$bin"
@@ -136,10 +135,7 @@ if wants kubernetes; then
 	done
 fi
 if wants kubernetes138; then
-	# Kubernetes 1.38 needs Go 1.27. Go fetches the toolchain that go.mod pins as a module, and verifies its checksum.
-	GOTOOLCHAIN=auto
 	official kube-apiserver138 kubernetes138 k8s.io/kubernetes/cmd/kube-apiserver
-	GOTOOLCHAIN=local
 fi
 if wants controlplane; then
 	build controlplane ./controlplane

@@ -1,7 +1,8 @@
 module kedge/tests/interop
 
-go 1.26.0
+go 1.27.0
 
+// This module also builds the etcd that kedge is compared with, so its libraries have the versions that etcd released with.
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	go.etcd.io/bbolt v1.5.1

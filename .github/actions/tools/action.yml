@@ -8,6 +8,19 @@ runs:
       shell: sh
     - uses: actions/setup-go@v5
       with:
-        go-version: "1.26"
+        go-version-file: tests/interop/go.mod
         cache-dependency-path: tests/interop/**/go.sum
+    - uses: actions/setup-python@v5
+      with:
+        python-version-file: .python-version
+    - uses: actions/setup-java@v4
+      with:
+        distribution: temurin
+        java-version: "25"
+    - uses: stCarolas/setup-maven@v5
+      with:
+        maven-version: 3.10.3
+    - uses: actions/setup-node@v4
+      with:
+        node-version: "26"
     - uses: azure/setup-helm@v4

@@ -29,7 +29,7 @@ var (
 	libraries   = []*library{
 		{"go", newGoDriver, true},
 		{"jetcd", program("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx128m", "-cp", ".:jars/*", "Driver"), true},
-		{"python", program("/usr/bin/python3", "driver.py"), false},
+		{"python", program("python3", "driver.py"), false},
 		{"node", program("node", "driver.js"), true},
 		jsonGateway,
 	}

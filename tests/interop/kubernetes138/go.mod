@@ -2,8 +2,6 @@ module kedge/tests/interop/kubernetes138
 
 go 1.27.0
 
-toolchain go1.27.5
-
 require (
 	cel.dev/cel-go v0.33.4 // indirect
 	cel.dev/expr v0.25.3 // indirect

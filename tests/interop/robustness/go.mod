@@ -1,8 +1,8 @@
 module kedge/tests/interop/robustness
 
-go 1.26.0
+go 1.27.0
 
-require go.etcd.io/etcd/tests/v3 v3.7.4
+require go.etcd.io/etcd/tests/v3 v3.7.5
 
 require (
 	github.com/VividCortex/ewma v1.2.0 // indirect

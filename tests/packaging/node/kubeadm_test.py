@@ -15,7 +15,7 @@ from harness.tally import check, check_equal, wait_for
 
 pytestmark = marks("kedge-etcd.tar", "upstream-etcd.tar")
 
-UPSTREAM = {"etcd": {"local": {"imageRepository": "upstream.example.org", "imageTag": "3.6.16-0"}}}
+UPSTREAM = {"etcd": {"local": {"imageRepository": "upstream.example.org", "imageTag": "3.6.18-0"}}}
 METRICS = "curl -s http://127.0.0.1:2381/metrics"
 
 

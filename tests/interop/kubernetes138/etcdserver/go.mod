@@ -1,7 +1,7 @@
 // This module takes the place of etcd's server in Kubernetes' tests. It has none of etcd's code.
 module go.etcd.io/etcd/server/v3
 
-go 1.26.0
+go 1.27.0
 
 require go.etcd.io/etcd/client/pkg/v3 v3.7.3
 
