@@ -8,6 +8,7 @@ ifeq ($(origin CC),default)
 CC := gcc
 endif
 PREFIX   ?= /usr/local
+export PATH := $(CURDIR)/build/python/bin:$(PATH)
 # SANITIZE=address,undefined or thread; CHAOS=1: with failpoints; WERROR=1: a warning fails the build;
 # FUZZ=1: instrumented for libFuzzer (`make fuzz` sets it); COVERAGE=1: counts lines (`make fuzz-coverage` sets it).
 SANITIZE ?=
@@ -285,11 +286,11 @@ E2E_DIST = loadfile
 E2E_JOBS = -n $(or $(KEDGE_TEST_JOBS),$$((3 * $$(nproc)))) $(if $(filter-out %.py,$(E2E_PATHS)),,--maxprocesses=$(words $(E2E_PATHS)))
 .PHONY: e2e
 e2e: $(PROGRAMS) $(OLD_BIN) ## end-to-end tests (pytest); E2E="lock backup/": only these files and directories; MARKERS=exposed
-	@KEDGE_BIN=$(BIN) PYTHONHASHSEED=1 /usr/bin/pytest $(if $(KEDGE_TEST_VERBOSE),-v -rA,-q) $(E2E_JOBS) -m '$(MARKERS)' \
+	@KEDGE_BIN=$(BIN) PYTHONHASHSEED=1 pytest $(if $(KEDGE_TEST_VERBOSE),-v -rA,-q) $(E2E_JOBS) -m '$(MARKERS)' \
 	    --dist=$(E2E_DIST) $(KEDGE_TEST_TIMEOUT:%=--timeout=%) $(E2E_IGNORED:%=--ignore=%) $(E2E_PATHS)
 
 .PHONY: interop
-interop: $(PROGRAMS) $(B)/tests/unit/server/config/print_config ## against the official programs (needs Go 1.26; skipped without)
+interop: $(PROGRAMS) $(B)/tests/unit/server/config/print_config ## against the official programs (needs Go 1.27; skipped without)
 	@KEDGE_BIN=$(BIN) tests/interop/run
 
 .PHONY: sim
@@ -354,7 +355,7 @@ circles: all ## files of a folder that use each other in a circle
 	@tests/lint/circles_test
 	@tests/lint/circles . $(B)
 
-manifests: ## deploy/kubernetes, looked at with Kubernetes' own code (needs Go 1.26; skipped without)
+manifests: ## deploy/kubernetes, looked at with Kubernetes' own code (needs Go 1.27; skipped without)
 	@tests/lint/manifests
 
 structure: ## check includes, directories, marks, quorums, references, links and the list of etcd's known bugs

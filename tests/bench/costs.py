@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """How much more CPU kedge needs for a call with something than without it. Fails above a limit.
 
 usage: tests/bench/costs.py [ROW...]

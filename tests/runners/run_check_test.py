@@ -38,7 +38,7 @@ passed e2e N s 5 passed
 passed sim N s 36 runs
 Not included:
     make check-rest the other end-to-end tests and simulations, and the commands in the docs
-    .ci/run also linters, sanitizers, fuzzing and comparisons with etcd (needs Go 1.26)
+    .ci/run also linters, sanitizers, fuzzing and comparisons with etcd (needs Go 1.27)
 check: 5 passed, 0 failed
 """
 WAITS = "echo $$ >pid; echo half way; until [ -e go ]; do sleep 0.05; done\n"

@@ -8,6 +8,7 @@ import os
 import pwd
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 import urllib.request
@@ -57,7 +58,7 @@ class Node:
                 "parameters": {"unix_socket_directories": self.folder, "fsync": False, "shared_buffers": "16MB"}}}  # fmt: skip
 
     def python(self, *arguments):
-        return dict(args=["/usr/bin/python3", *arguments], cwd=self.folder, user=self.owner.pw_uid, group=self.owner.pw_gid, extra_groups=[],
+        return dict(args=[sys.executable, *arguments], cwd=self.folder, user=self.owner.pw_uid, group=self.owner.pw_gid, extra_groups=[],
                     env={"PYTHONPATH": PATRONI, "PATH": "/usr/bin:/bin", "HOME": self.folder, "LC_ALL": "C.UTF-8"})
 
     def start(self):

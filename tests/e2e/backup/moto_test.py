@@ -3,6 +3,7 @@ service). `tests/prove object-storage` installs it."""
 
 import os
 import subprocess
+import sys
 
 import pytest
 
@@ -26,7 +27,7 @@ class Services:
         self.port = free_port()
         self.endpoint = f"http://127.0.0.1:{self.port}"
         self.log = open(os.path.join(folder, "log"), "ab")
-        self.process = subprocess.Popen(["/usr/bin/python3", "-m", "moto.server", "-H", "127.0.0.1", "-p", str(self.port)],
+        self.process = subprocess.Popen([sys.executable, "-m", "moto.server", "-H", "127.0.0.1", "-p", str(self.port)],
                                         env={"PYTHONPATH": MOTO, "PATH": "/usr/bin:/bin", "HOME": folder}, cwd=folder,
                                         stdout=self.log, stderr=self.log, stdin=subprocess.DEVNULL)
         wait_for("the services answer", self.answers, 60)

@@ -131,7 +131,7 @@ def test_silent_server(backup, folder):
     shutil.copy(programs.KEDGEUTL, programs_there)
     fake = os.path.join(programs_there, "kedge")
     with open(fake, "w", encoding="utf-8") as script:
-        script.write(f"""#!/usr/bin/python3
+        script.write(f"""#!/usr/bin/env python3
 import os, signal, socket, sys
 data = [a for a in sys.argv if a.startswith("--data-dir=")][0].partition("=")[2]
 def end(*_):

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import sys
 import tempfile
 
 import pytest
@@ -26,7 +27,7 @@ KUBECTL_SCRIPT = """#!/bin/sh
 [ "$2" != -i ] || shift
 pod=$2
 shift 3
-PYTHONPATH={root}/tests exec /usr/bin/python3 -m harness.fakes.kubelet {folder} "$pod" "$@"
+PYTHONPATH={root}/tests exec {python} -m harness.fakes.kubelet {folder} "$pod" "$@"
 """
 
 
@@ -47,7 +48,7 @@ class Site:
         os.mkdir(tools)
         os.symlink(HELM, os.path.join(tools, "helm"))
         with open(os.path.join(tools, "kubectl"), "w") as f:
-            f.write(KUBECTL_SCRIPT.format(kubectl=KUBECTL, root=ROOT, folder=self.folder))
+            f.write(KUBECTL_SCRIPT.format(kubectl=KUBECTL, root=ROOT, python=sys.executable, folder=self.folder))
         os.chmod(f.name, 0o755)
 
     def start(self):
