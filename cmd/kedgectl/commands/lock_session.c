@@ -14,14 +14,17 @@
 /* --- signals ------------------------------------------------------------------------------------------------------ */
 
 static volatile sig_atomic_t interrupted;
-static struct loop *signal_loop;
+static struct loop *_Atomic signal_loop; /* NULL after lock_session_close, because the loop is freed next */
 
 static void on_signal(int number)
 {
     if (number != SIGCHLD) {
         interrupted = 1;
     }
-    loop_wake(signal_loop); /* signal-safe: only an atomic flag and a write */
+    struct loop *loop = signal_loop;
+    if (loop != NULL) {
+        loop_wake(loop); /* signal-safe: only an atomic flag and a write */
+    }
 }
 
 static void take_signals(struct loop *loop)
@@ -238,6 +241,7 @@ void lock_session_close(struct hold *h)
     }
     loop_timer_stop(h->loop, &h->renew);
     loop_timer_stop(h->loop, &h->over);
+    signal_loop = NULL;
 }
 
 /* --- watching ----------------------------------------------------------------------------------------------------- */
