@@ -140,7 +140,7 @@ def start_after_takeover(cluster, tool, force, wanted):
     check_all_serve(cluster, wanted)
 
 
-@pytest.mark.parametrize("tool, force, urls, form", cases())
+@pytest.mark.parametrize("tool, force, urls, form", list(cases()))
 def test_the_members_start_after_a_restore(tool, force, urls, form):
     cluster = make_cluster(urls, *([FORCE] if force != "none" else []), *([READABLE] if form == "readable" else [])).start()
     first, snapshot = cluster.members[0], stop_with_snapshot(cluster)
