@@ -85,7 +85,8 @@ static void check_writes(struct report *report)
                        view_printf(view, "Writes take %.0f ms: %.0f writes per second go to %s.", ms,
                                    flood->writes_per_s, view_prefix(view, flood, "one key prefix")),
                        "kedgectl top shows which clients are writing; kedgectl quota set blocks new keys");
-    } else if (!leader_just_changed(view) && !report_has(report, FINDING_NETWORK_PARTITION)) {
+    } else if (!leader_just_changed(view) && !report_has(report, FINDING_NETWORK_PARTITION) &&
+               !report_has(report, FINDING_DISK_FULL)) {
         report_finding(report, FINDING_SLOW_WRITES, nobody,
                        view_printf(view, "Writes take %.0f ms, but no disk is slow: check the network.", ms),
                        "check etcd_network_peer_round_trip_time_seconds on /metrics");

@@ -14,6 +14,14 @@
 
 #define NO_SPACE_GUIDE "see \"No space\" in docs/guides/troubleshooting.md"
 
+/* A member with a full disk cannot apply the entry that clears an alarm. */
+static bool has_outdated_alarms(const struct cluster_view *view, const struct member_view *member)
+{
+    const struct member_view *leader = view_member(view, view->leader);
+    return member_has_full_disk(view, member) && leader != NULL && leader->presence == PRESENCE_RESPONDING &&
+           !member_has_full_disk(view, leader);
+}
+
 /* The members for which the alarm is active; NULL if it is not. An alarm outlives the removal of its member. */
 static const char *alarmed_members(const struct cluster_view *view, int32_t type, struct member_set *members)
 {
@@ -21,6 +29,9 @@ static const char *alarmed_members(const struct cluster_view *view, int32_t type
     *members = view_select(view, NULL);
     view_each(reporter, view)
     {
+        if (has_outdated_alarms(view, reporter)) {
+            continue;
+        }
         for (size_t i = 0; i < reporter->vitals->n_alarms; i++) {
             const Kedgepb__Alarm *alarm = reporter->vitals->alarms[i];
             struct member_view *member = view_member(view, alarm->member);

@@ -169,9 +169,9 @@ static void lose_leader(uint64_t ms)
 
 static void raise_alarm(uint64_t id, int32_t type)
 {
-    m[A].alarm.member = id;
-    m[A].alarm.type = type;
-    m[A].vitals.n_alarms = 1;
+    m[A].alarm.member = m[B].alarm.member = id;
+    m[A].alarm.type = m[B].alarm.type = type;
+    m[A].vitals.n_alarms = m[B].vitals.n_alarms = 1;
 }
 
 static void repair(size_t index, char *state)
@@ -799,6 +799,20 @@ static void wait_for_space(void)
     m[A].syncs.waiting_ms = m[C].syncs.waiting_ms = m[A].writes.waiting_ms = 4000;
 }
 
+static void test_an_alarm_that_only_a_full_member_still_has_is_ignored(void **state)
+{
+    (void)state;
+    m[C].alarm.member = FIRST_ID + C;
+    m[C].alarm.type = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+    m[C].vitals.n_alarms = 1;
+    m[C].vitals.disk_full = true;
+    m[A].writes.waiting_ms = 4000; /* from before the alarm was cleared: the network is not the cause */
+    expect("disk-full/warning/c", "continue to accept writes");
+    raise_alarm(FIRST_ID + C, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    m[C].vitals.disk_full = true;
+    expect("nospace-alarm/critical/c", "Writes are rejected: the disk is full on c.");
+}
+
 static void test_full_disks_are_not_reported_as_slow_or_stalled(void **state)
 {
     (void)state;
@@ -1166,6 +1180,7 @@ int main(void)
         cmocka_unit_test_setup(test_a_member_that_lags_by_seconds_is_named, set_up),
         cmocka_unit_test_setup(test_planned_states_are_no_findings, set_up),
         cmocka_unit_test_setup(test_stray_handshakes_and_enough_space_are_healthy, set_up),
+        cmocka_unit_test_setup(test_an_alarm_that_only_a_full_member_still_has_is_ignored, set_up),
         cmocka_unit_test_setup(test_full_disks_are_not_reported_as_slow_or_stalled, set_up),
         cmocka_unit_test_setup(test_a_full_member_is_no_part_of_a_quorum, set_up),
         cmocka_unit_test_setup(test_few_large_objects_are_a_flood_but_their_history_is_not, set_up),
