@@ -135,9 +135,6 @@ static void print_simple(struct undelete *u, bool dry_run)
     if (lost > 0) {
         buffer_printf(&p->out, "%zu key%s will not expire, because the lease no longer exists.\n", lost, plural(lost));
     }
-    if (*u->from != '\0' && u->deleted_at == 0 && !undelete_has_aim(u)) {
-        buffer_printf(&p->out, "These are the last values that the backup has. Any later changes are not included.\n");
-    }
     if (u->earlier_deletion != 0 && u->end.len > 0) {
         buffer_printf(&p->out,
                       "An earlier deletion in this range (revision %" PRId64 ") was not undone. To undo several "

@@ -58,6 +58,8 @@ static inline bool undelete_has_aim(const struct undelete *u)
 
 void undelete_add(struct undelete_keys *keys, struct undelete_key key);
 void undelete_sort(struct undelete_keys *keys);
+/* NULL if the list does not have the key. */
+const struct undelete_key *undelete_find(const struct undelete_keys *keys, struct bytes key);
 size_t undelete_count(const struct undelete_keys *keys, enum undelete_state state);
 /* The smallest key that is greater than this one. */
 struct bytes undelete_successor(struct arena *arena, struct bytes key);
@@ -96,6 +98,8 @@ int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, und
 typedef bool undelete_key_filter(const void *arg, struct bytes key);
 int undelete_check_is_latest(struct undelete *u, int64_t deletion, int64_t end, undelete_key_filter *filter,
                              const void *arg);
+/* Fails if the server's history shows that a missing key was last deleted with another value than u->keys has. */
+int undelete_check_values_are_latest(struct undelete *u);
 /* Both set u->keys and the revisions. */
 int undelete_find_in_history(struct undelete *u);
 int undelete_find_in_backup(struct undelete *u);

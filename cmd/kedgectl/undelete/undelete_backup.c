@@ -6,6 +6,7 @@
 #include "cmd/kedgectl/undelete/undelete.h"
 #include "snapshot/backup/backup_choose.h"
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct version {
@@ -306,6 +307,33 @@ static int take_state(struct undelete *u, const struct state *s)
     return status;
 }
 
+/* The backup has the deletion, and ends at revision `end`. */
+static int confirm_deletion(struct undelete *u, int64_t end)
+{
+    const int status = undelete_check_is_latest(u, u->deleted_at, end, NULL, NULL);
+    if (status == CLI_OK) {
+        undelete_warn_of_gaps(u);
+    }
+    return status;
+}
+
+/* The backup does not have the deletion, so the keys may have changed before it. */
+static int confirm_last_values(struct undelete *u)
+{
+    const int status = undelete_check_values_are_latest(u);
+    if (status != CLI_OK) {
+        return status;
+    }
+    fprintf(stderr, "Warning: %s has these values only up to revision %" PRId64 ". Any later changes are not included",
+            redact_url(u->arena, u->from), u->revision);
+    if (u->gap_first != 0) {
+        fprintf(stderr, ". Its history has a gap between revisions %" PRId64 " and %" PRId64, u->gap_first - 1,
+                u->gap_last + 1);
+    }
+    fputc('\n', stderr);
+    return CLI_OK;
+}
+
 int undelete_find_in_backup(struct undelete *u)
 {
     struct state state;
@@ -314,11 +342,8 @@ int undelete_find_in_backup(struct undelete *u)
     if (status == CLI_OK) {
         status = undelete_has_aim(u) ? take_state(u, &state) : find_latest_deletion(u, &state);
     }
-    if (status == CLI_OK && u->deleted_at != 0) {
-        status = undelete_check_is_latest(u, u->deleted_at, end, NULL, NULL);
-    }
-    if (status == CLI_OK && u->deleted_at != 0) {
-        undelete_warn_of_gaps(u);
+    if (status == CLI_OK && !undelete_has_aim(u)) {
+        status = u->deleted_at != 0 ? confirm_deletion(u, end) : confirm_last_values(u);
     }
     state_free(&state);
     return status;

@@ -2,6 +2,7 @@
 #include "base/os/clock.h"
 #include "base/text/human.h"
 #include "base/text/redact.h"
+#include "cmd/kedgectl/status/usage.h"
 #include "cmd/kedgectl/undelete/undelete.h"
 #include "grpc/insight.pb-c.h"
 #include <inttypes.h>
@@ -20,6 +21,7 @@ struct replay {
     int64_t compacted;  /* set if the server has compacted `start` */
     bool done;
     undelete_deletion_visitor *visit;
+    void (*visit_with_value)(void *arg, const Mvccpb__KeyValue *deleted, int64_t revision); /* instead of `visit` */
     void *arg;
 };
 
@@ -45,9 +47,14 @@ static int take_response(struct undelete *u, struct replay *replay, const Etcdse
         return cli_fail(CLI_ERROR, "cannot watch the history of %s: %s", u->range, response->cancel_reason);
     }
     for (size_t i = 0; i < response->n_events; i++) {
-        const Mvccpb__KeyValue *kv = response->events[i]->kv;
-        if (kv->mod_revision <= replay->end) {
+        const Mvccpb__KeyValue *kv = response->events[i]->kv, *deleted = response->events[i]->prev_kv;
+        if (kv->mod_revision > replay->end) {
+            continue;
+        }
+        if (replay->visit != NULL) {
             replay->visit(replay->arg, bytes_of(kv->key.data, kv->key.len), kv->mod_revision);
+        } else if (deleted != NULL) {
+            replay->visit_with_value(replay->arg, deleted, kv->mod_revision);
         }
     }
     bool is_progress = response->watch_id == -1 && !response->created;
@@ -55,14 +62,15 @@ static int take_response(struct undelete *u, struct replay *replay, const Etcdse
     return CLI_OK;
 }
 
-static struct client_stream *watch_deletions(struct undelete *u, int64_t start)
+static struct client_stream *watch_deletions(struct undelete *u, const struct replay *replay)
 {
     Etcdserverpb__WatchCreateRequest__FilterType no_put = ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT;
     Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
     create.key = pb_binary(u->start);
     create.range_end = pb_binary(u->end);
-    create.start_revision = start;
+    create.start_revision = replay->start;
+    create.prev_kv = replay->visit_with_value != NULL;
     create.filters = &no_put;
     create.n_filters = 1;
     create.fragment = true;
@@ -85,7 +93,7 @@ static void request_progress(struct client_stream *stream)
 
 static int replay_deletions(struct undelete *u, struct replay *replay)
 {
-    struct client_stream *stream = watch_deletions(u, replay->start);
+    struct client_stream *stream = watch_deletions(u, replay);
     uint64_t heard_ns = clock_monotonic_ns();
     int status = CLI_OK;
     for (bool created = false; status == CLI_OK && !replay->done;) {
@@ -113,19 +121,25 @@ static int replay_deletions(struct undelete *u, struct replay *replay)
     return status;
 }
 
-int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, undelete_deletion_visitor *visit,
-                             void *arg, int64_t *compacted)
+static int replay_uncompacted(struct undelete *u, struct replay replay, int64_t *compacted)
 {
-    while (start <= end) {
-        struct replay replay = {.start = start, .end = end, .visit = visit, .arg = arg};
+    while (replay.start <= replay.end) {
         int status = replay_deletions(u, &replay);
         if (status != CLI_OK || replay.compacted == 0) {
             return status;
         }
         *compacted = replay.compacted;
-        start = replay.compacted + 1;
+        replay.start = replay.compacted + 1;
+        replay.compacted = 0;
+        replay.done = false;
     }
     return CLI_OK;
+}
+
+int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, undelete_deletion_visitor *visit,
+                             void *arg, int64_t *compacted)
+{
+    return replay_uncompacted(u, (struct replay){.start = start, .end = end, .visit = visit, .arg = arg}, compacted);
 }
 
 struct latest_deletion {
@@ -164,6 +178,45 @@ int undelete_check_is_latest(struct undelete *u, int64_t deletion, int64_t end, 
                     "the cluster has another deletion for %s, at revision %" PRId64 ", which %s lacks. To undo that "
                     "deletion, omit --from. To undo the one in the backup, pass --revision %" PRId64,
                     u->range, latest.revision, redact_url(u->arena, u->from), u->revision);
+}
+
+struct other_values {
+    const struct undelete_keys *keys;
+    int64_t *deleted_at; /* for each key, its last deletion if that removed another value; else 0 */
+};
+
+static void compare_deleted_value(void *arg, const Mvccpb__KeyValue *deleted, int64_t revision)
+{
+    struct other_values *other = arg;
+    const struct undelete_key *key = undelete_find(other->keys, bytes_of(deleted->key.data, deleted->key.len));
+    if (key == NULL || key->state != UNDELETE_MISSING) {
+        return;
+    }
+    const bool same = bytes_equal(key->value, bytes_of(deleted->value.data, deleted->value.len));
+    other->deleted_at[key - other->keys->items] = same ? 0 : revision;
+}
+
+/* This compares values, because a restore without a bump uses the backup's revisions again. */
+int undelete_check_values_are_latest(struct undelete *u)
+{
+    struct other_values other = {&u->keys, arena_zalloc(u->arena, u->keys.count * sizeof *other.deleted_at)};
+    struct replay replay = {.start = 1, .visit_with_value = compare_deleted_value, .arg = &other};
+    int64_t compacted = 0;
+    int status = undelete_current_revision(u, &replay.end);
+    if (status == CLI_OK) {
+        status = replay_uncompacted(u, replay, &compacted);
+    }
+    for (size_t i = 0; status == CLI_OK && i < u->keys.count; i++) {
+        if (other.deleted_at[i] != 0) {
+            return cli_fail(CLI_ERROR,
+                            "when %s was deleted at revision %" PRId64 ", it had another value than in %s. To restore "
+                            "that value, omit --from and pass --revision %" PRId64 ". To use the backup's values, "
+                            "pass --revision %" PRId64,
+                            usage_name(u->arena, u->keys.items[i].key), other.deleted_at[i],
+                            redact_url(u->arena, u->from), other.deleted_at[i] - 1, u->revision);
+        }
+    }
+    return status;
 }
 
 static int fail_no_deletion(const struct undelete *u, int64_t compacted)

@@ -33,6 +33,15 @@ void undelete_sort(struct undelete_keys *keys)
     }
 }
 
+const struct undelete_key *undelete_find(const struct undelete_keys *keys, struct bytes key)
+{
+    if (keys->count == 0) {
+        return NULL;
+    }
+    const struct undelete_key wanted = {.key = key};
+    return bsearch(&wanted, keys->items, keys->count, sizeof *keys->items, by_key);
+}
+
 size_t undelete_count(const struct undelete_keys *keys, enum undelete_state state)
 {
     size_t count = 0;

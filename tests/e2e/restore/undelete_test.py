@@ -245,6 +245,36 @@ def test_a_backup_does_not_hide_a_later_deletion():
     refused(repeated, args, "another deletion", "omit --from")
 
 
+@pytest.mark.parametrize("compacted", [False, True])
+def test_a_backup_does_not_hide_a_later_value(compacted):
+    m = server()
+    file = os.path.join(m.folder, "snapshot.db")
+    args = ["f/", "--prefix", f"--from={file}"]
+    put(m, b"f/a", b"earlier life")
+    delete(m, b"f/a")
+    put(m, b"f/a", b"same")
+    put(m, b"f/created-again", b"old")
+    saved = put(m, b"f/b", b"old")
+    compact(m, saved)
+    said(m, "snapshot", "save", file)
+    put(m, b"f/a", b"same")
+    delete(m, b"f/a")
+    put(m, b"f/created-again", b"new")
+    delete(m, b"f/created-again")
+    put(m, b"f/created-again", b"newest")
+    check_equal("with an equal value", report(m, *args, "--dry-run")["restored"], [b"f/a"])
+    changed = put(m, b"f/b", b"new")
+    deleted = delete(m, b"f/b")
+    if compacted:
+        compact(m, changed)
+    for output in ("--write-out=simple", "--write-out=json"):
+        refused(m, [*args, output], "f/b", f"revision {deleted}", "omit --from", f"--revision {saved}")
+    check_equal("the keys", contents(m, b"f/"), {b"f/created-again": (b"newest", 0)})
+    report(m, "f/b")
+    report(m, *args)
+    check_equal("the keys", contents(m, b"f/"), {b"f/a": (b"same", 0), b"f/b": (b"new", 0), b"f/created-again": (b"newest", 0)})
+
+
 def test_from_backups_that_compacted_the_deletion(directory):
     m = server(f"--backup-dir={directory}", "--backup-keep=all")
     args = ["d/", "--prefix", f"--from={directory}"]
@@ -256,8 +286,11 @@ def test_from_backups_that_compacted_the_deletion(directory):
         put(m, b"other", b"")
         compact(m, put(m, b"other", b""))
         said(m, "backup", "now")
-    result = undelete(m, *args)
-    check(result.status == 0 and "Any later changes are not included" in result.out, result)
+    for output in ("--write-out=simple", "--write-out=json"):
+        result = undelete(m, *args, output, "--dry-run")
+        check(result.status == 0 and "Any later changes are not included" in result.errors, result)
+        check("has a gap between revisions 3 and" in result.errors, result)
+    report(m, *args)
     check_equal("the keys", contents(m, b"d/"), {b"d/a": (b"value", 0), b"d/kept": (b"kept", 0)})
     check_equal("a second run", report(m, *args)["skipped"], [b"d/a"])
     refused(m, ["d/typo", f"--from={directory}"], "found no deletion", "revisions 1 to", "with gaps")
