@@ -3,7 +3,7 @@
 import ctypes
 import os
 
-PAGEOUT, SYS_PROCESS_MADVISE = 21, 440
+PAGEOUT, SYS_PIDFD_OPEN, SYS_PROCESS_MADVISE = 21, 434, 440
 
 
 class Piece(ctypes.Structure):
@@ -12,7 +12,10 @@ class Piece(ctypes.Structure):
 
 def page_out(pid, path):
     """Every mapping of the file in this process. OSError where the kernel doesn't let us."""
-    libc, process = ctypes.CDLL(None, use_errno=True), os.pidfd_open(pid)
+    libc = ctypes.CDLL(None, use_errno=True)
+    process = libc.syscall(SYS_PIDFD_OPEN, pid, 0)  # a Python that was built for old kernels has no os.pidfd_open
+    if process < 0:
+        raise OSError(ctypes.get_errno(), "pidfd_open")
     try:
         with open(f"/proc/{pid}/maps") as maps:
             for line in maps:

@@ -97,7 +97,7 @@ def test_the_server_logs_a_violation_with_the_text_that_we_look_for():
 
 
 @pytest.mark.parametrize("body, cause", [
-    ("time.sleep(150)", "Timeout >"),
+    ("time.sleep(150)", "Timeout (>3.0s)"),
     ("with concurrent.futures.ThreadPoolExecutor() as pool: pool.submit(time.sleep, 150).result()", "still hangs"),
 ], ids=["once", "twice"])
 def test_a_hang_fails(run_pytest, body, cause):
