@@ -1,8 +1,8 @@
 /* Finds deleted keys in the history of the running cluster. Only --at needs kedge; the rest uses etcd's API. */
 #include "base/os/clock.h"
+#include "base/text/gotext.h"
 #include "base/text/human.h"
 #include "base/text/redact.h"
-#include "cmd/kedgectl/status/usage.h"
 #include "cmd/kedgectl/undelete/undelete.h"
 #include "grpc/insight.pb-c.h"
 #include <inttypes.h>
@@ -196,6 +196,20 @@ static void compare_deleted_value(void *arg, const Mvccpb__KeyValue *deleted, in
     other->deleted_at[key - other->keys->items] = same ? 0 : revision;
 }
 
+static int fail_other_value(const struct undelete *u, struct bytes key, int64_t deleted_at)
+{
+    struct buffer name = {0};
+    gotext_quote(&name, key);
+    const int status = cli_fail(CLI_ERROR,
+                                "when %.*s was deleted at revision %" PRId64 ", it had another value than in %s. To "
+                                "restore that value, omit --from and pass --revision %" PRId64 ". To use the backup's "
+                                "values, pass --revision %" PRId64,
+                                (int)name.len, (const char *)name.data, deleted_at, redact_url(u->arena, u->from),
+                                deleted_at - 1, u->revision);
+    buffer_free(&name);
+    return status;
+}
+
 /* This compares values, because a restore without a bump uses the backup's revisions again. */
 int undelete_check_values_are_latest(struct undelete *u)
 {
@@ -208,12 +222,7 @@ int undelete_check_values_are_latest(struct undelete *u)
     }
     for (size_t i = 0; status == CLI_OK && i < u->keys.count; i++) {
         if (other.deleted_at[i] != 0) {
-            return cli_fail(CLI_ERROR,
-                            "when %s was deleted at revision %" PRId64 ", it had another value than in %s. To restore "
-                            "that value, omit --from and pass --revision %" PRId64 ". To use the backup's values, "
-                            "pass --revision %" PRId64,
-                            usage_name(u->arena, u->keys.items[i].key), other.deleted_at[i],
-                            redact_url(u->arena, u->from), other.deleted_at[i] - 1, u->revision);
+            return fail_other_value(u, u->keys.items[i].key, other.deleted_at[i]);
         }
     }
     return status;
