@@ -482,7 +482,7 @@ struct kv_member {
     uint64_t unsettled_lineage; /* last published without a history ID (kv/cluster/lineage.h); not stored */
 };
 
-/* By ascending id. The array and what it points to are valid until the next entry is applied. */
+/* By ascending id; never NULL. The array and what it points to are valid until the next entry is applied. */
 const struct kv_member *kv_members(const struct kv *kv, size_t *count);
 size_t kv_voter_count(const struct kv *kv);
 const struct kv_member *kv_member(const struct kv *kv, uint64_t id); /* NULL if there is none */

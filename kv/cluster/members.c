@@ -116,8 +116,9 @@ void members_free(struct members *members)
 
 const struct kv_member *kv_members(const struct kv *kv, size_t *count)
 {
+    static const struct kv_member none; /* callers compute the end of the array, which is undefined for NULL */
     *count = kv->members.count;
-    return kv->members.items;
+    return kv->members.items != NULL ? kv->members.items : &none;
 }
 
 size_t kv_voter_count(const struct kv *kv)
