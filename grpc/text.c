@@ -1,6 +1,5 @@
 /* Parses and formats gRPC header values. */
 #include "grpc/text.h"
-#include "base/buffer_move.h"
 #include "base/error.h"
 #include "base/text/gotext.h"
 #include "base/text/hex.h"
@@ -117,9 +116,7 @@ struct bytes text_percent_decode(struct bytes text, struct arena *arena)
 
 struct bytes text_quote(struct bytes text, struct arena *arena)
 {
-    struct buffer quoted = {0};
-    gotext_quote(&quoted, text);
-    return buffer_move_bytes(&quoted, arena);
+    return bytes_str(gotext_quoted_bytes(arena, text));
 }
 
 /* --- binary metadata ---------------------------------------------------------------------------------------------- */

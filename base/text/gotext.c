@@ -379,11 +379,16 @@ void gotext_quote(struct buffer *out, struct bytes text)
     buffer_append(out, "\"", 1);
 }
 
-const char *gotext_quoted(struct arena *arena, const char *text)
+const char *gotext_quoted_bytes(struct arena *arena, struct bytes text)
 {
     struct buffer quoted = {0};
-    gotext_quote(&quoted, bytes_str(text));
+    gotext_quote(&quoted, text);
     return buffer_move_text(&quoted, arena);
+}
+
+const char *gotext_quoted(struct arena *arena, const char *text)
+{
+    return gotext_quoted_bytes(arena, bytes_str(text));
 }
 
 const char *gotext_quoted_list(struct arena *arena, const char *const *texts, size_t count)

@@ -21,6 +21,7 @@ bool gotext_is_range_error(const char *error);
 
 /* strconv.Quote, which is also %q: "a\x01\"b\"". Bytes that are not UTF-8 become \x escapes. */
 void gotext_quote(struct buffer *out, struct bytes text);
+const char *gotext_quoted_bytes(struct arena *arena, struct bytes text);
 const char *gotext_quoted(struct arena *arena, const char *text);
 /* Go's %q of a list of strings: ["a" "b"]. */
 const char *gotext_quoted_list(struct arena *arena, const char *const *texts, size_t count);

@@ -1,5 +1,4 @@
 /* Parses the input of txn: comparisons and operations. Words and quotes follow Go's Sscanf and strconv. */
-#include "base/buffer_move.h"
 #include "base/pb/pb_bytes.h"
 #include "base/text/gotext.h"
 #include "cmd/common/ops.h"
@@ -244,13 +243,6 @@ static bool find_result(const char *op, Etcdserverpb__Compare *out)
     return false;
 }
 
-static const char *quoted(struct arena *arena, struct bytes text)
-{
-    struct buffer out = {0};
-    gotext_quote(&out, text);
-    return buffer_move_text(&out, arena);
-}
-
 #define FORM "; expected the form mod(\"key\") > \"0\""
 
 int ops_compare(struct arena *arena, const char *line, Etcdserverpb__Compare *out)
@@ -264,7 +256,7 @@ int ops_compare(struct arena *arena, const char *line, Etcdserverpb__Compare *ou
     struct parts parts = read_parts(arena, paren + 1);
     if (parts.count < 3) {
         return cli_fail(CLI_INVALID_INPUT, "malformed comparison: %s; got %s(%s) %s %s" FORM, line, target,
-                        quoted(arena, parts.key), parts.op, quoted(arena, parts.value));
+                        gotext_quoted_bytes(arena, parts.key), parts.op, gotext_quoted_bytes(arena, parts.value));
     }
     /* An unescaped quote in the value has ended it early. */
     if (strchr(parts.rest, '"') != NULL) {

@@ -198,16 +198,12 @@ static void compare_deleted_value(void *arg, const Mvccpb__KeyValue *deleted, in
 
 static int fail_other_value(const struct undelete *u, struct bytes key, int64_t deleted_at)
 {
-    struct buffer name = {0};
-    gotext_quote(&name, key);
-    const int status = cli_fail(CLI_ERROR,
-                                "when %.*s was deleted at revision %" PRId64 ", it had another value than in %s. To "
-                                "restore that value, omit --from and pass --revision %" PRId64 ". To use the backup's "
-                                "values, pass --revision %" PRId64,
-                                (int)name.len, (const char *)name.data, deleted_at, redact_url(u->arena, u->from),
-                                deleted_at - 1, u->revision);
-    buffer_free(&name);
-    return status;
+    return cli_fail(CLI_ERROR,
+                    "when %s was deleted at revision %" PRId64 ", it had another value than in %s. To "
+                    "restore that value, omit --from and pass --revision %" PRId64 ". To use the backup's "
+                    "values, pass --revision %" PRId64,
+                    gotext_quoted_bytes(u->arena, key), deleted_at, redact_url(u->arena, u->from), deleted_at - 1,
+                    u->revision);
 }
 
 /* This compares values, because a restore without a bump uses the backup's revisions again. */
