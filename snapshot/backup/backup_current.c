@@ -21,10 +21,14 @@ static bool has_taken_over(const struct backup_catalog *catalog, const struct ba
 static int64_t fork_from(const struct backup_catalog *catalog, const struct backup_lineage *lineage,
                          const struct backup_lineage *ancestor)
 {
-    for (size_t i = 0; i < catalog->count && backup_parent_of(catalog, lineage) != ancestor; i++) {
+    int64_t revision = INT64_MAX;
+    for (size_t i = 0; i < catalog->count && lineage != ancestor; i++) {
+        if (lineage->about.fork_revision < revision) {
+            revision = lineage->about.fork_revision;
+        }
         lineage = backup_parent_of(catalog, lineage);
     }
-    return lineage->about.fork_revision;
+    return revision;
 }
 
 /* A diverged lineage may be a rolled-back copy. A snapshot file names no lineage, so it may be from such a copy, or from
@@ -54,7 +58,10 @@ static bool outlives(const struct backup_catalog *catalog, const struct backup_l
         return backup_parent_of(catalog, other) == lineage && backup_follows(other, lineage);
     }
     if (backup_descends_from(catalog, lineage, other)) {
-        return other->end.time_s > lineage->end.time_s && other->end.revision > fork_from(catalog, lineage, other);
+        /* A drill with writes looks like a cluster that moved to other hosts before the old one returned. */
+        const int64_t shared = fork_from(catalog, lineage, other);
+        return lineage->end.revision <= shared && other->end.revision > shared &&
+               other->end.time_s > lineage->end.time_s;
     }
     return other->about.start_s > lineage->end.time_s && have_common_ancestor(catalog, other, lineage) &&
            backup_took_place_of(other, lineage);
