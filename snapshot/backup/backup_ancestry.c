@@ -21,7 +21,7 @@ static bool has_url(const char *list, const char *url, size_t len)
     return false;
 }
 
-bool backup_took_place_of(const struct backup_lineage *child, const struct backup_lineage *parent)
+bool backup_shares_peer_url(const struct backup_lineage *child, const struct backup_lineage *parent)
 {
     const char *theirs = parent->backup_count > 0 ? parent->backups[0].peer_urls : "";
     for (const char *p = child->backups[0].peer_urls; *p != '\0'; p += *p == ',') {
@@ -31,7 +31,12 @@ bool backup_took_place_of(const struct backup_lineage *child, const struct backu
         }
         p += len;
     }
-    return child->cluster_id == parent->cluster_id;
+    return false;
+}
+
+bool backup_took_place_of(const struct backup_lineage *child, const struct backup_lineage *parent)
+{
+    return backup_shares_peer_url(child, parent) || child->cluster_id == parent->cluster_id;
 }
 
 static bool kept_running(const struct backup_lineage *child, const struct backup_lineage *parent)

@@ -17,20 +17,6 @@ static bool has_taken_over(const struct backup_catalog *catalog, const struct ba
     return parent != NULL && backup_follows(lineage, parent);
 }
 
-/* The last revision that a lineage shares with one of its ancestors. */
-static int64_t fork_from(const struct backup_catalog *catalog, const struct backup_lineage *lineage,
-                         const struct backup_lineage *ancestor)
-{
-    int64_t revision = INT64_MAX;
-    for (size_t i = 0; i < catalog->count && lineage != ancestor; i++) {
-        if (lineage->about.fork_revision < revision) {
-            revision = lineage->about.fork_revision;
-        }
-        lineage = backup_parent_of(catalog, lineage);
-    }
-    return revision;
-}
-
 /* A diverged lineage may be a rolled-back copy. A snapshot file names no lineage, so it may be from such a copy, or from
  * a cluster that started empty by accident. Neither has a common ancestor with the lineages before it. */
 static bool have_common_ancestor(const struct backup_catalog *catalog, const struct backup_lineage *a,
@@ -47,24 +33,25 @@ static bool have_common_ancestor(const struct backup_catalog *catalog, const str
     return x->parent != 0 && x->parent == y->parent; /* their parent was pruned */
 }
 
-/* Later files alone prove nothing, because they may be from a drill, or from a cluster that started empty by accident. */
+/* Later files alone prove nothing, because they may be from a drill, or from a cluster that started empty by accident.
+ * Nor does a cluster ID: a copy on other hosts has the same one, and both may still run. */
 static bool outlives(const struct backup_catalog *catalog, const struct backup_lineage *other,
                      const struct backup_lineage *lineage)
 {
-    if (other == lineage || backup_lineage_newest_good(other) == NULL) {
+    if (backup_lineage_newest_good(other) == NULL || backup_descends_from(catalog, lineage, other)) {
         return false;
     }
-    if (backup_descends_from(catalog, other, lineage)) {
-        return backup_parent_of(catalog, other) == lineage && backup_follows(other, lineage);
+    /* A forced copy keeps its original's peer URLs wherever it runs, and nobody chose the revisions that it lacks. */
+    if (other->about.origin == KV_LINEAGE_FORCE_NEW && lineage->end.revision > other->about.fork_revision) {
+        return false;
     }
-    if (backup_descends_from(catalog, lineage, other)) {
-        /* A drill with writes looks like a cluster that moved to other hosts before the old one returned. */
-        const int64_t shared = fork_from(catalog, lineage, other);
-        return lineage->end.revision <= shared && other->end.revision > shared &&
-               other->end.time_s > lineage->end.time_s;
+    if (backup_parent_of(catalog, other) == lineage) {
+        /* An upgrade continues its parent's log. The parent's manifests have no peer URLs. */
+        const bool is_upgrade = other->about.origin == KV_LINEAGE_UPGRADE;
+        return (is_upgrade || backup_shares_peer_url(other, lineage)) && backup_follows(other, lineage);
     }
-    return other->about.start_s > lineage->end.time_s && have_common_ancestor(catalog, other, lineage) &&
-           backup_took_place_of(other, lineage);
+    return !backup_descends_from(catalog, other, lineage) && other->about.start_s > lineage->end.time_s &&
+           have_common_ancestor(catalog, other, lineage) && backup_shares_peer_url(other, lineage);
 }
 
 const struct backup_lineage *backup_outlived_by(const struct backup_catalog *catalog,

@@ -430,46 +430,40 @@ static void test_a_moved_cluster_stays_current_if_the_old_one_returns_with_write
     assert_true(is_current(f, CHILD));
 }
 
-/* Adds a cluster on its own hosts that was restored at `fork_revision`, and took a backup at `revision`. */
-static void restore_elsewhere(struct fixture *f, uint64_t id, uint64_t parent, int64_t fork_revision, int64_t revision)
-{
-    const struct backup_manifest before = f->writer;
-    f->writer.lineage = (struct kv_lineage){.id = id,
-                                            .origin = KV_LINEAGE_RESTORE,
-                                            .parent = parent,
-                                            .fork_revision = fork_revision,
-                                            .start_s = NOON + 100};
-    f->writer.cluster_id = id;
-    f->writer.names_member = true; /* or two backups of one revision and second would share a name */
-    snprintf(f->writer.peer_urls, sizeof f->writer.peer_urls, "http://host-%x:2380", (unsigned)id);
-    add_backup(f, revision, 110);
-    f->writer = before;
-}
-
-static void test_production_outlives_a_drill_without_writes(void **state)
+static void test_a_moved_cluster_stays_current_before_its_writes_are_backed_up(void **state)
 {
     struct fixture *f = *state;
-    add_backup(f, 12, 10);
-    restore_elsewhere(f, CHILD, PRODUCTION, 12, 12);
-    add_segment(f, 13, 25, 105);
-    assert_true(is_current(f, CHILD)); /* it may be a move to other hosts */
-    add_segment(f, 26, 30, 120);
-    assert_true(is_current(f, PRODUCTION));
-    assert_false(is_current(f, CHILD));
+    fork_production(f, KV_LINEAGE_RESTORE, 30, ELSEWHERE);
+    add_segment(f, 21, 40, 120);
+    assert_true(is_current(f, CHILD));
 }
 
-/* Production has a revision 15 too, but not the one that the second restore inherited. */
-static void test_production_does_not_outlive_the_writes_of_a_lineage_between(void **state)
+static void test_a_forced_copy_on_other_addresses_does_not_outlive_its_original(void **state)
 {
-    enum { FOURTH = 0xe4 };
+    fork_production(*state, KV_LINEAGE_FORCE_NEW, 20, ELSEWHERE);
+    assert_true(is_current(*state, PRODUCTION));
+}
+
+/* A forced copy keeps its original's peer URLs, wherever it runs. */
+static void test_a_forced_cluster_does_not_outlive_the_writes_that_it_lacks(void **state)
+{
+    fork_production(*state, KV_LINEAGE_FORCE_NEW, 12, HERE);
+    assert_true(is_current(*state, PRODUCTION));
+}
+
+static void test_a_forced_cluster_outlives_a_parent_whose_writes_it_has(void **state)
+{
+    fork_production(*state, KV_LINEAGE_FORCE_NEW, 20, HERE);
+    assert_false(is_current(*state, PRODUCTION));
+}
+
+static void test_an_idle_copy_stays_current_if_its_original_is_restored(void **state)
+{
     struct fixture *f = *state;
-    add_backup(f, 20, 10);
-    restore_elsewhere(f, CHILD, PRODUCTION, 20, 20);
-    restore_elsewhere(f, THIRD, CHILD, 12, 15);
-    restore_elsewhere(f, FOURTH, THIRD, 15, 15);
-    add_segment(f, 21, 30, 120);
-    assert_true(is_current(f, THIRD));
-    assert_true(is_current(f, FOURTH));
+    fork_production(f, KV_LINEAGE_FORCE_NEW, 20, ELSEWHERE);
+    add_segment(f, 21, 25, 120);
+    restore_again(f, PRODUCTION, 25);
+    assert_true(is_current(f, CHILD));
 }
 
 /* A cluster that moved to other hosts looks the same. */
@@ -606,8 +600,11 @@ int main(void)
         TEST(test_a_later_restore_of_a_pruned_parent_outlives_an_earlier_one),
         TEST(test_a_moved_cluster_stays_current_if_the_old_one_returns_without_writes),
         TEST(test_a_moved_cluster_stays_current_if_the_old_one_returns_with_writes),
-        TEST(test_production_outlives_a_drill_without_writes),
-        TEST(test_production_does_not_outlive_the_writes_of_a_lineage_between),
+        TEST(test_a_moved_cluster_stays_current_before_its_writes_are_backed_up),
+        TEST(test_a_forced_copy_on_other_addresses_does_not_outlive_its_original),
+        TEST(test_a_forced_cluster_does_not_outlive_the_writes_that_it_lacks),
+        TEST(test_a_forced_cluster_outlives_a_parent_whose_writes_it_has),
+        TEST(test_an_idle_copy_stays_current_if_its_original_is_restored),
         TEST(test_idle_production_stays_current_beside_a_drill),
         TEST(test_production_stays_current_beside_a_drill_from_its_parent),
         TEST(test_lost_data_stays_current_beside_a_second_bootstrap),
