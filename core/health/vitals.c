@@ -526,6 +526,7 @@ Kedgepb__Vitals *vitals_report(const struct vitals *v, struct arena *arena)
     out->wall_ms = core_wall_ms(v->core);
     out->last_backup = v->last_backup_s == NULL ? 0 : *v->last_backup_s;
     out->integrity = report_integrity(v, arena);
+    out->lineage = core_lineage(v->core)->id;
     out->history = core_history_describe(v->core, arena);
     out->conflicts = core_history_conflicts(v->core, arena, &out->n_conflicts);
     out->hash_difference = hash_difference(v, arena);

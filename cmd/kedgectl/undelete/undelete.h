@@ -38,6 +38,7 @@ struct undelete {
     const char *range;              /* for messages: "config/a", or "prefix config/" */
     struct backup_restore_goal aim; /* --revision or --at; zero = the latest deletion */
     const char *from;               /* "" = the server's history */
+    uint64_t from_lineage;          /* of the first backup that was read; 0 = not known */
     uint64_t progress_ns;           /* when progress was last printed */
 
     struct undelete_keys keys;
@@ -93,8 +94,8 @@ int undelete_find_revision(struct undelete *u);
 typedef void undelete_deletion_visitor(void *arg, struct bytes key, int64_t revision);
 int undelete_visit_deletions(struct undelete *u, int64_t start, int64_t end, undelete_deletion_visitor *visit,
                              void *arg, int64_t *compacted);
-/* Fails if the server's history has another latest deletion than a backup that ends at revision `end`. A NULL filter
- * accepts all keys of the range. */
+/* Fails if the server's history has another latest deletion than a backup that ends at revision `end`, and may warn if it
+ * has none. A NULL filter accepts all keys of the range. */
 typedef bool undelete_key_filter(const void *arg, struct bytes key);
 int undelete_check_is_latest(struct undelete *u, int64_t deletion, int64_t end, undelete_key_filter *filter,
                              const void *arg);
@@ -106,6 +107,8 @@ int undelete_find_in_backup(struct undelete *u);
 struct restore_point;
 /* restore_point_reach for --from. */
 int undelete_reach(struct undelete *u, struct restore_point *past);
+/* Warns unless --from is known to be from the server's lineage. Call it if the server cannot confirm a deletion. */
+void undelete_warn_of_other_lineage(struct undelete *u);
 /* The last revision before a state's compaction that an older backup and its WAL archive reach; 0 = there is none. */
 int64_t undelete_older_revision(const struct undelete *u, const struct restore_point *past, int64_t compacted);
 /* Reads the newest state from before a compaction. `read` sets *is_complete unless that revision is compacted. */

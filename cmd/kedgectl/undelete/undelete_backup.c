@@ -4,6 +4,7 @@
 #include "base/text/redact.h"
 #include "cmd/files/restore_point.h"
 #include "cmd/kedgectl/undelete/undelete.h"
+#include "grpc/insight.pb-c.h"
 #include "snapshot/backup/backup_choose.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -67,7 +68,35 @@ int undelete_reach(struct undelete *u, struct restore_point *past)
 {
     past->read_only = true;
     const int status = restore_point_reach(u->session.call, u->from, NULL, past);
+    if (status == CLI_OK && u->from_lineage == 0 && past->backup != NULL) {
+        u->from_lineage = past->backup->lineage.id;
+    }
     return status == CLI_OK && past->plan.chosen_by_time ? check_cluster(u, past) : status;
+}
+
+/* Returns 0 if the server does not tell, as etcd, the gRPC proxy and earlier releases do not. */
+static uint64_t server_lineage(struct undelete *u)
+{
+    const struct session_call what = {"/kedgepb.Insight/Vitals", true, u->session.timeout_ms};
+    Kedgepb__VitalsRequest request = KEDGEPB__VITALS_REQUEST__INIT;
+    Kedgepb__Vitals *vitals;
+    enum grpc_code code;
+    const char *error = session_unary_code(&u->session, u->session.client, u->arena, &what, &request.base,
+                                           &kedgepb__vitals__descriptor, (ProtobufCMessage **)&vitals, &code);
+    return error == NULL ? vitals->lineage : 0;
+}
+
+/* Lineages use the same revisions for different writes, so a backup's revisions alone prove nothing. */
+void undelete_warn_of_other_lineage(struct undelete *u)
+{
+    const uint64_t own = u->from_lineage == 0 ? 0 : server_lineage(u);
+    if (own != 0 && own == u->from_lineage) {
+        return;
+    }
+    fprintf(stderr,
+            "Warning: the cluster's history does not have this deletion, and the backup in %s %s from another lineage. "
+            "The cluster may have had other values for %s, so check them\n",
+            redact_url(u->arena, u->from), own != 0 ? "is" : "may be", u->range);
 }
 
 /* --- reading one state -------------------------------------------------------------------------------------------- */
@@ -310,7 +339,10 @@ static int take_state(struct undelete *u, const struct state *s)
 /* The backup has the deletion, and ends at revision `end`. */
 static int confirm_deletion(struct undelete *u, int64_t end)
 {
-    const int status = undelete_check_is_latest(u, u->deleted_at, end, NULL, NULL);
+    int status = undelete_check_is_latest(u, u->deleted_at, end, NULL, NULL);
+    if (status == CLI_OK) {
+        status = undelete_check_values_are_latest(u);
+    }
     if (status == CLI_OK) {
         undelete_warn_of_gaps(u);
     }

@@ -171,6 +171,9 @@ int undelete_check_is_latest(struct undelete *u, int64_t deletion, int64_t end, 
         status = undelete_visit_deletions(u, 1, last, take_latest_deletion, &latest, &compacted);
     }
     undelete_add_gap(u, end + 1, compacted);
+    if (status == CLI_OK && latest.revision == 0) {
+        undelete_warn_of_other_lineage(u);
+    }
     if (status != CLI_OK || latest.revision == 0 || latest.revision == deletion) {
         return status;
     }

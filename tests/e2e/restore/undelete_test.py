@@ -313,6 +313,38 @@ def test_a_gap_may_hide_a_later_deletion(directory):
         said(m, "backup", "now")
 
 
+def test_a_deletion_in_another_lineage_is_not_taken_for_the_clusters(directory):
+    other, m = server(f"--backup-dir={directory}"), server()
+    args = ["k", f"--from={directory}", "--dry-run"]
+    for member, value in ((other, b"other"), (m, b"own")):  # both use the same revisions
+        put(member, b"k", value)
+        deleted = delete(member, b"k")
+        last = put(member, b"later", b"")
+    said(other, "backup", "now", "--wait")
+    refused(m, args, "another value", f"revision {deleted}", "omit --from")
+    for member in (other, m):
+        compact(member, last)
+    for output in ("--write-out=simple", "--write-out=json"):
+        result = undelete(m, *args, output)
+        check(result.status == 0 and "another lineage" in result.errors, result)
+    result = undelete(other, *args)
+    check(result.status == 0 and "Warning" not in result.errors, f"its own lineage: {result}")
+
+
+def test_a_compacted_deletion_in_a_snapshot_file_is_not_confirmed():
+    m = server()
+    file = os.path.join(m.folder, "snapshot.db")
+    put(m, b"k", b"v")
+    delete(m, b"k")
+    last = put(m, b"later", b"")
+    said(m, "snapshot", "save", file)
+    result = undelete(m, "k", f"--from={file}", "--dry-run")
+    check(result.status == 0 and "Warning" not in result.errors, f"the server has the deletion too: {result}")
+    compact(m, last)
+    result = undelete(m, "k", f"--from={file}", "--dry-run")
+    check(result.status == 0 and "may be from another lineage" in result.errors, result)
+
+
 def test_from_an_encrypted_wal_archive_in_s3(store):
     url = store.url("prod")
     m = server(f"--backup-dir={url}", "--backup-log=1s", f"--backup-encrypt={archive.PUBLIC}")
