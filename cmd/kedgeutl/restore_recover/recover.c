@@ -35,6 +35,8 @@ const char commands_cluster_recover_about[] =
     "for two more copies of the database.";
 
 #define RESTORE "`kedgeutl restore --require-majority"
+/* With the flag, the restored member would wait for hosts that never return. */
+#define UNLESS_LOST ". Omit --require-majority if most hosts are lost"
 
 struct comparison {
     struct site *site;
@@ -160,16 +162,17 @@ static const char *better_choice(const struct comparison *c)
             "this member holds a restore, and the other members have moved on without it. Run this command on "
             "one of them",
         [RECOVER_DATA_DIFFERED] = "this member's database differed from the majority's, and was not repaired. Run this "
-                                  "command on another survivor, or run " RESTORE "`",
+                                  "command on another survivor, or run " RESTORE "`" UNLESS_LOST,
         [RECOVER_FROM_BACKUPS] =
-            "the backups have more data than any member that responds. Stop the members, and run " RESTORE "`",
+            "the backups have more data than any member that responds. Stop the members, and run " RESTORE
+            "`" UNLESS_LOST,
         [RECOVER_ON_PEER] = " has the most data. Run `kedgeutl recover` on its host",
         [RECOVER_PEER_WROTE_LATER] =
             " has later writes, in another cluster history. To keep those, run `kedgeutl recover` on its host",
         [RECOVER_PEER_UNKNOWN] = " may have more data. Compare the Raft indexes in `kedgectl endpoint status`",
         [RECOVER_BACKUPS_AMBIGUOUS] =
             "the backups may have more data. Compare their lineages with `kedgeutl backup list`, "
-            "and to use one, run " RESTORE " --lineage`",
+            "and to use one, run " RESTORE " --lineage`" UNLESS_LOST,
         [RECOVER_BACKUPS_UNREADABLE] =
             "the backups may have more data, but cannot be read. Check that their destination is "
             "mounted or reachable",
@@ -256,7 +259,8 @@ static const char *decide(struct cli_call *call, const struct comparison *c)
     if (site->found.last.index == 0) {
         return better != NULL
                    ? better
-                   : "this member's data cannot be used. Run this command on another survivor, or run " RESTORE "`";
+                   : "this member's data cannot be used. Run this command on another survivor, or run " RESTORE
+                     "`" UNLESS_LOST;
     }
     if (better != NULL && !cli_bool(call, "force")) {
         return arena_printf(site->arena, "%s. Nothing was changed; --force uses this member's data anyway", better);

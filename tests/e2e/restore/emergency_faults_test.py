@@ -56,7 +56,7 @@ def test_every_disk_is_lost(cluster, m1):
     cluster.kill()
     for host in cluster.members:
         shutil.rmtree(host.data)
-    refused(m1, "run `kedgeutl restore --require-majority`", "recover")
+    refused(m1, "run `kedgeutl restore --require-majority`. Omit --require-majority if most hosts are lost", "recover")
     done(m1, "restore", f"--identity={cluster.key}")
     supervise(cluster, ["a", "b"])
 
