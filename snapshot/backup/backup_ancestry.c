@@ -21,22 +21,35 @@ static bool has_url(const char *list, const char *url, size_t len)
     return false;
 }
 
-bool backup_shares_peer_url(const struct backup_lineage *child, const struct backup_lineage *parent)
+struct url_overlap {
+    bool some, lacks_some;
+};
+
+/* Which of the peer URLs in the parent's newest backup the child's newest backup has. */
+static struct url_overlap compare_peer_urls(const struct backup_lineage *child, const struct backup_lineage *parent)
 {
-    const char *theirs = parent->backup_count > 0 ? parent->backups[0].peer_urls : "";
-    for (const char *p = child->backups[0].peer_urls; *p != '\0'; p += *p == ',') {
+    struct url_overlap overlap = {0};
+    for (const char *p = parent->backup_count > 0 ? parent->backups[0].peer_urls : ""; *p != '\0'; p += *p == ',') {
         size_t len = strcspn(p, ",");
-        if (has_url(theirs, p, len)) {
-            return true;
+        if (has_url(child->backups[0].peer_urls, p, len)) {
+            overlap.some = true;
+        } else {
+            overlap.lacks_some = true;
         }
         p += len;
     }
-    return false;
+    return overlap;
 }
 
 bool backup_took_place_of(const struct backup_lineage *child, const struct backup_lineage *parent)
 {
-    return backup_shares_peer_url(child, parent) || child->cluster_id == parent->cluster_id;
+    return compare_peer_urls(child, parent).some || child->cluster_id == parent->cluster_id;
+}
+
+bool backup_took_hosts_of(const struct backup_lineage *child, const struct backup_lineage *parent)
+{
+    const struct url_overlap overlap = compare_peer_urls(child, parent);
+    return overlap.some && (!overlap.lacks_some || child->cluster_id == parent->cluster_id);
 }
 
 static bool kept_running(const struct backup_lineage *child, const struct backup_lineage *parent)

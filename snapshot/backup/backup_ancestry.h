@@ -15,10 +15,11 @@ bool backup_descends_from(const struct backup_catalog *catalog, const struct bac
 bool backup_are_related(const struct backup_catalog *catalog, const struct backup_lineage *a,
                         const struct backup_lineage *b);
 
-/* Compares the newest backups. The child must have one. */
-bool backup_shares_peer_url(const struct backup_lineage *child, const struct backup_lineage *parent);
 /* Whether the child has the parent's cluster ID, or one of its peer URLs. A drill runs elsewhere. */
 bool backup_took_place_of(const struct backup_lineage *child, const struct backup_lineage *parent);
+/* Whether the child has all of the parent's peer URLs, or one of them and its cluster ID. The ID alone may be a copy's
+ * on other hosts. One URL alone may be that of a member which the parent has removed since its last backup. */
+bool backup_took_hosts_of(const struct backup_lineage *child, const struct backup_lineage *parent);
 /* Whether the child took the parent's place, and the parent has written nothing to the destination since the child
  * took its first backup. The child may have left out the parent's last revisions, as a point-in-time restore does. */
 bool backup_follows(const struct backup_lineage *child, const struct backup_lineage *parent);

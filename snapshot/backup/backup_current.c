@@ -33,8 +33,7 @@ static bool have_common_ancestor(const struct backup_catalog *catalog, const str
     return x->parent != 0 && x->parent == y->parent; /* their parent was pruned */
 }
 
-/* Later files alone prove nothing, because they may be from a drill, or from a cluster that started empty by accident.
- * Nor does a cluster ID: a copy on other hosts has the same one, and both may still run. */
+/* Later files alone prove nothing, because they may be from a drill, or from a cluster that started empty by accident. */
 static bool outlives(const struct backup_catalog *catalog, const struct backup_lineage *other,
                      const struct backup_lineage *lineage)
 {
@@ -48,10 +47,10 @@ static bool outlives(const struct backup_catalog *catalog, const struct backup_l
     if (backup_parent_of(catalog, other) == lineage) {
         /* An upgrade continues its parent's log. The parent's manifests have no peer URLs. */
         const bool is_upgrade = other->about.origin == KV_LINEAGE_UPGRADE;
-        return (is_upgrade || backup_shares_peer_url(other, lineage)) && backup_follows(other, lineage);
+        return (is_upgrade || backup_took_hosts_of(other, lineage)) && backup_follows(other, lineage);
     }
     return !backup_descends_from(catalog, other, lineage) && other->about.start_s > lineage->end.time_s &&
-           have_common_ancestor(catalog, other, lineage) && backup_shares_peer_url(other, lineage);
+           have_common_ancestor(catalog, other, lineage) && backup_took_hosts_of(other, lineage);
 }
 
 const struct backup_lineage *backup_outlived_by(const struct backup_catalog *catalog,

@@ -444,6 +444,18 @@ static void test_a_forced_copy_on_other_addresses_does_not_outlive_its_original(
     assert_true(is_current(*state, PRODUCTION));
 }
 
+static void test_a_drill_on_the_host_of_a_removed_member_does_not_outlive_production(void **state)
+{
+    fork_production(*state, KV_LINEAGE_RESTORE, 20, "http://b:2380");
+    assert_true(is_current(*state, PRODUCTION));
+}
+
+static void test_one_member_with_the_same_cluster_id_outlives_its_parent(void **state)
+{
+    fork_production(*state, KV_LINEAGE_FORCE_NEW, 20, "http://b:2380");
+    assert_false(is_current(*state, PRODUCTION));
+}
+
 /* A forced copy keeps its original's peer URLs, wherever it runs. */
 static void test_a_forced_cluster_does_not_outlive_the_writes_that_it_lacks(void **state)
 {
@@ -604,6 +616,8 @@ int main(void)
         TEST(test_a_forced_copy_on_other_addresses_does_not_outlive_its_original),
         TEST(test_a_forced_cluster_does_not_outlive_the_writes_that_it_lacks),
         TEST(test_a_forced_cluster_outlives_a_parent_whose_writes_it_has),
+        TEST(test_a_drill_on_the_host_of_a_removed_member_does_not_outlive_production),
+        TEST(test_one_member_with_the_same_cluster_id_outlives_its_parent),
         TEST(test_an_idle_copy_stays_current_if_its_original_is_restored),
         TEST(test_idle_production_stays_current_beside_a_drill),
         TEST(test_production_stays_current_beside_a_drill_from_its_parent),
