@@ -107,8 +107,8 @@ int undelete_find_in_backup(struct undelete *u);
 struct restore_point;
 /* restore_point_reach for --from. */
 int undelete_reach(struct undelete *u, struct restore_point *past);
-/* Warns unless --from is known to be from the server's lineage. Call it if the server cannot confirm a deletion. */
-void undelete_warn_of_other_lineage(struct undelete *u);
+/* Warns unless --from is known to be the server's own past. Call it if the server cannot confirm a deletion. */
+void undelete_warn_of_other_lineage(struct undelete *u, bool is_ahead_of_server);
 /* The last revision before a state's compaction that an older backup and its WAL archive reach; 0 = there is none. */
 int64_t undelete_older_revision(const struct undelete *u, const struct restore_point *past, int64_t compacted);
 /* Reads the newest state from before a compaction. `read` sets *is_complete unless that revision is compacted. */

@@ -87,16 +87,23 @@ static uint64_t server_lineage(struct undelete *u)
 }
 
 /* Lineages use the same revisions for different writes, so a backup's revisions alone prove nothing. */
-void undelete_warn_of_other_lineage(struct undelete *u)
+void undelete_warn_of_other_lineage(struct undelete *u, bool is_ahead_of_server)
 {
-    const uint64_t own = u->from_lineage == 0 ? 0 : server_lineage(u);
-    if (own != 0 && own == u->from_lineage) {
+    const uint64_t own = server_lineage(u);
+    const char *doubt;
+    if (own == 0 || u->from_lineage == 0) {
+        doubt = "may be from another lineage";
+    } else if (own != u->from_lineage) {
+        doubt = "is from another lineage";
+    } else if (is_ahead_of_server) { /* a copied or rolled-back data directory keeps its lineage */
+        doubt = "is ahead of the cluster";
+    } else {
         return;
     }
     fprintf(stderr,
-            "Warning: the cluster's history does not have this deletion, and the backup in %s %s from another lineage. "
-            "The cluster may have had other values for %s, so check them\n",
-            redact_url(u->arena, u->from), own != 0 ? "is" : "may be", u->range);
+            "Warning: the cluster's history does not have this deletion, and the backup in %s %s. The cluster may have "
+            "had other values for %s, so check them\n",
+            redact_url(u->arena, u->from), doubt, u->range);
 }
 
 /* --- reading one state -------------------------------------------------------------------------------------------- */

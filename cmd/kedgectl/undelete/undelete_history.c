@@ -172,7 +172,7 @@ int undelete_check_is_latest(struct undelete *u, int64_t deletion, int64_t end, 
     }
     undelete_add_gap(u, end + 1, compacted);
     if (status == CLI_OK && latest.revision == 0) {
-        undelete_warn_of_other_lineage(u);
+        undelete_warn_of_other_lineage(u, end > current);
     }
     if (status != CLI_OK || latest.revision == 0 || latest.revision == deletion) {
         return status;
@@ -204,7 +204,7 @@ static int fail_other_value(const struct undelete *u, struct bytes key, int64_t 
     return cli_fail(CLI_ERROR,
                     "when %s was deleted at revision %" PRId64 ", it had another value than in %s. To "
                     "restore that value, omit --from and pass --revision %" PRId64 ". To use the backup's "
-                    "values, pass --revision %" PRId64,
+                    "values, keep --from and pass --revision %" PRId64,
                     gotext_quoted_bytes(u->arena, key), deleted_at, redact_url(u->arena, u->from), deleted_at - 1,
                     u->revision);
 }

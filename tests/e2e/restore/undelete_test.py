@@ -1,6 +1,7 @@
 """kedgectl undelete: refusals, limits, races, interruptions, authentication, times and backups."""
 
 import os
+import shutil
 import signal
 import time
 
@@ -329,6 +330,29 @@ def test_a_deletion_in_another_lineage_is_not_taken_for_the_clusters(directory):
         check(result.status == 0 and "another lineage" in result.errors, result)
     result = undelete(other, *args)
     check(result.status == 0 and "Warning" not in result.errors, f"its own lineage: {result}")
+
+
+def test_a_deletion_from_before_a_rollback_is_not_taken_for_the_clusters(directory):
+    m = server()
+    put(m, b"other", b"")
+    m.stop()
+    copy = shutil.copytree(m.data, os.path.join(m.folder, "copy"))
+    m.flags.append(f"--backup-dir={directory}")
+    m.start()
+    for _ in range(3):
+        put(m, b"k", b"abandoned")
+        delete(m, b"k")
+    said(m, "backup", "now", "--wait")
+    m.stop()
+    shutil.rmtree(m.data)
+    os.rename(copy, m.data)
+    m.flags.pop()  # or the member would notice the other writes, and start a new lineage
+    m.start()
+    put(m, b"k", b"own")
+    delete(m, b"k")
+    compact(m, put(m, b"other", b""))
+    result = undelete(m, "k", f"--from={directory}", "--dry-run")
+    check(result.status == 0 and "is ahead of the cluster" in result.errors, result)
 
 
 def test_a_compacted_deletion_in_a_snapshot_file_is_not_confirmed():
