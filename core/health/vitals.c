@@ -477,6 +477,21 @@ static Kedgepb__HashDifference *hash_difference(const struct vitals *v, struct a
     return out;
 }
 
+static void report_database(const struct vitals *v, struct arena *arena, const struct kv_stats *kv,
+                            Kedgepb__Vitals *out)
+{
+    out->size = kv->size_bytes;
+    out->in_use = kv->size_in_use_bytes;
+    out->quota = kv->quota_bytes;
+    const char *quota_error = core_quota_error(v->core, arena);
+    out->quota_error = quota_error != NULL ? (char *)quota_error : out->quota_error;
+    out->keys = kv_live_keys(core_kv(v->core));
+    out->revision = kv->revision;
+    out->compact_revision = kv->compact_revision;
+    out->growth = report_growth(v, arena, kv->quota_bytes);
+    out->space = vitals_space(v, arena);
+}
+
 Kedgepb__Vitals *vitals_report(const struct vitals *v, struct arena *arena)
 {
     Kedgepb__Vitals *out = vitals_new(arena, Vitals, vitals);
@@ -512,17 +527,8 @@ Kedgepb__Vitals *vitals_report(const struct vitals *v, struct arena *arena)
     out->promoting = core_promotes_self(v->core);
     out->files_missing = core_files_missing(v->core);
     out->disk_full = core_disk_full(v->core);
-    out->size = kv.size_bytes;
-    out->in_use = kv.size_in_use_bytes;
-    out->quota = kv.quota_bytes;
-    const char *quota_error = core_quota_error(v->core, arena);
-    out->quota_error = quota_error != NULL ? (char *)quota_error : out->quota_error;
-    out->keys = kv_live_keys(core_kv(v->core));
-    out->revision = kv.revision;
-    out->compact_revision = kv.compact_revision;
+    report_database(v, arena, &kv, out);
     out->flood = vitals_flood(v, arena);
-    out->growth = report_growth(v, arena, kv.quota_bytes);
-    out->space = vitals_space(v, arena);
     out->wall_ms = core_wall_ms(v->core);
     out->last_backup = v->last_backup_s == NULL ? 0 : *v->last_backup_s;
     out->integrity = report_integrity(v, arena);
