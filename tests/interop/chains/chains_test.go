@@ -97,6 +97,19 @@ func goVerdict(s *sample, role string) error {
 	return err
 }
 
+// refusesMappedAddress reports whether Go cannot parse one of the certificates because of an IPv4-mapped address.
+// That rule is new in Go 1.27. etcd 3.7 is released with Go 1.26, and kedge accepts what that etcd accepts.
+func refusesMappedAddress(s *sample) bool {
+	for _, text := range []string{s.certs, s.authorities} {
+		for b, rest := pem.Decode([]byte(text)); b != nil; b, rest = pem.Decode(rest) {
+			if _, err := x509.ParseCertificate(b.Bytes); err != nil && strings.Contains(err.Error(), "IPv4-mapped") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func TestKedgeAgreesWithGo(t *testing.T) {
 	keys := newKeys(t)
 	var samples []*sample
@@ -105,13 +118,17 @@ func TestKedgeAgreesWithGo(t *testing.T) {
 	}
 	verdicts := kedgeVerdicts(t, samples)
 	for r, role := range roles {
-		accepted, tooStrict, tooLenient := 0, 0, 0
+		accepted, tooStrict, tooLenient, mapped := 0, 0, 0, 0
 		for i, s := range samples {
 			want, got := goVerdict(s, role), verdicts[i*len(roles)+r]
 			if want == nil {
 				accepted++
 			}
 			if (want == nil) == (got == "ok") {
+				continue
+			}
+			if got == "ok" && refusesMappedAddress(s) {
+				mapped++
 				continue
 			}
 			if want == nil {
@@ -125,8 +142,8 @@ func TestKedgeAgreesWithGo(t *testing.T) {
 			}
 		}
 		refused := len(samples) - accepted
-		t.Logf("as a %s: %d chains, Go accepts %d and refuses %d; only Go accepts %d, only kedge accepts %d",
-			role, len(samples), accepted, refused, tooStrict, tooLenient)
+		t.Logf("as a %s: %d chains, Go accepts %d and refuses %d; only Go accepts %d, only kedge accepts %d, and %d with IPv4-mapped addresses",
+			role, len(samples), accepted, refused, tooStrict, tooLenient, mapped)
 		if min(accepted, refused) < len(samples)/4 {
 			t.Errorf("as a %s: the generator is one-sided, so the comparison shows little", role)
 		}
