@@ -66,6 +66,25 @@ void ledger_excuse(struct trial *t, enum matrix_count limit, struct write_set wr
     }
 }
 
+/* Whether the members that started with the wrong value have become a majority, because other voters were removed. */
+static bool wrong_members_remain_as_majority(struct trial *t)
+{
+    unsigned voters = 0;
+    size_t most_listed = 0;
+    each_member(m, t)
+    {
+        if (t->cell.states[m->machine.slot] != STATE_WRONG || !member_runs(m)) {
+            continue;
+        }
+        const struct kv_member *self = listed_at(m, m);
+        voters += self != NULL && self->id == m->machine.id && !self->learner;
+        if (voter_count(m) > most_listed) {
+            most_listed = voter_count(m);
+        }
+    }
+    return voters >= 2 && voters > most_listed / 2;
+}
+
 /* A member that needs a peer's database cannot know that it gets a wrong one, unless another member can be compared with
  * that peer. An intact member needs one only if it lags. */
 static void excuse_wrong_value(struct trial *t)
@@ -77,7 +96,7 @@ static void excuse_wrong_value(struct trial *t)
         wrong += state == STATE_WRONG;
         sound += (state == STATE_INTACT || state == STATE_FORCED) && !m->needed_wrong_copy;
     }
-    if (t->options.wrong_alike && wrong >= trial_quorum(t)) {
+    if (t->options.wrong_alike && (wrong >= trial_quorum(t) || wrong_members_remain_as_majority(t))) {
         ledger_excuse(t, COUNT_LIMIT_MAJORITY, altered_write());
     } else if (wrong > 0 && sound == 0) {
         ledger_excuse(t, COUNT_LIMIT_ONLY_SOURCE, altered_write());
