@@ -1,106 +1,5 @@
 /* Which lineage, backup and segments a restore takes from a destination, and when it refuses. */
-#include "snapshot/backup/backup_choose.h"
-#include "snapshot/backup/backup_current.h"
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
-#define NOON INT64_C(1795435200)
-#define HERE "http://a:2380,http://b:2380"
-#define ELSEWHERE "http://a:23801"
-
-enum { PRODUCTION = 0xa1, CHILD = 0xb2, THIRD = 0xd3 };
-
-struct fixture {
-    char directory[64];
-    struct backup_store store;
-    struct backup_catalog catalog;
-    struct arena arena;
-    struct backup_manifest writer; /* what the next files say of their cluster */
-    struct backup_plan plan;
-};
-
-static int set_up(void **state)
-{
-    struct fixture *f = mem_alloc(sizeof *f);
-    *f = (struct fixture){.directory = "/tmp/kedge-choose.XXXXXX",
-                          .writer = {.cluster_id = 0xc1,
-                                     .lineage = {.id = PRODUCTION, .origin = KV_LINEAGE_BOOTSTRAP, .start_s = NOON},
-                                     .peer_urls = HERE}};
-    assert_non_null(mkdtemp(f->directory));
-    f->store.target = backup_directory_new(f->directory);
-    *state = f;
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    struct fixture *f = *state;
-    assert_int_equal(system(arena_printf(&f->arena, "rm -rf %s", f->directory)), 0);
-    f->store.target->ops->free(f->store.target);
-    backup_catalog_free(&f->catalog);
-    arena_free(&f->arena);
-    free(f);
-    return 0;
-}
-
-static void put(struct fixture *f, const char *name, const char *content)
-{
-    assert_int_equal(f->store.target->ops->put(f->store.target, name, bytes_str(content)), 0);
-}
-
-/* Times are seconds after noon. Each entry makes one revision, so the revision is the index too. */
-static const char *add_backup(struct fixture *f, int64_t revision, int64_t second)
-{
-    struct backup_manifest manifest = f->writer;
-    manifest.index = (uint64_t)revision;
-    manifest.revision = revision;
-    manifest.time_s = manifest.state_s = NOON + second;
-    backup_manifest_set_name(&manifest);
-    put(f, manifest.name, "snapshot");
-    assert_int_equal(backup_store_put_manifest(&f->store, &manifest), 0);
-    return arena_printf(&f->arena, "%s", manifest.name);
-}
-
-static void add_segment(struct fixture *f, int64_t first, int64_t last, int64_t second)
-{
-    struct backup_segment segment = {.cluster_id = f->writer.cluster_id,
-                                     .lineage = f->writer.lineage.id,
-                                     .legacy = f->writer.lineage.id == 0,
-                                     .first = (uint64_t)first,
-                                     .last = {(uint64_t)last, 2},
-                                     .revision = last,
-                                     .time_s = NOON + second};
-    backup_segment_name(&segment);
-    put(f, segment.name, "segment");
-}
-
-/* Production reaches revision 20 at second 20. At second 100 a child starts, and takes a backup at revision 30. */
-static void fork_production(struct fixture *f, enum kv_lineage_origin origin, int64_t fork_revision, const char *urls)
-{
-    add_backup(f, 10, 10);
-    add_segment(f, 11, 20, 20);
-    const struct backup_manifest production = f->writer;
-    f->writer.lineage = (struct kv_lineage){
-        .id = CHILD, .origin = origin, .parent = PRODUCTION, .fork_revision = fork_revision, .start_s = NOON + 100};
-    f->writer.cluster_id = origin == KV_LINEAGE_RESTORE ? 0xc2 : 0xc1;
-    f->writer.parent_end = (struct backup_point){.index = 20, .time_s = NOON + 20};
-    snprintf(f->writer.peer_urls, sizeof f->writer.peer_urls, "%s", urls);
-    add_backup(f, 30, 110);
-    f->writer = production;
-}
-
-static const char *choose(struct fixture *f, struct backup_request request)
-{
-    backup_catalog_free(&f->catalog);
-    assert_int_equal(backup_catalog_read(&f->store, &f->catalog), 0);
-    return backup_choose(&f->arena, &f->catalog, &request, &f->plan);
-}
+#include "tests/unit/snapshot/backup/backup_destination.h"
 
 static void expect_choice(struct fixture *f, struct backup_request request, uint64_t lineage, int64_t backup_revision)
 {
@@ -117,8 +16,6 @@ static void expect_refusal(struct fixture *f, struct backup_request request, con
         fail_msg("expected a refusal with \"%s\", got: %s", words, error == NULL ? "a plan" : error);
     }
 }
-
-static const struct backup_request latest;
 
 static struct backup_request at_second(int64_t second)
 {
@@ -278,24 +175,6 @@ static void test_a_second_bump_goes_past_the_first(void **state)
     assert_int_equal(backup_bump(&f->catalog, f->plan.lineage, 15, 10), 30); /* the child is at revision 30 */
 }
 
-/* At second 200, a third lineage starts on production's hosts. It takes a backup at revision 50. A parent of 0 means a
- * restore of a snapshot file. */
-static void restore_again(struct fixture *f, uint64_t parent, int64_t fork_revision)
-{
-    const char *refusal = choose(f, latest);
-    if (f->catalog.count > 1) {
-        assert_non_null(refusal); /* the operator must choose a lineage */
-    }
-    const struct backup_lineage *source = backup_catalog_lineage(&f->catalog, parent);
-    f->writer.lineage = (struct kv_lineage){.id = THIRD,
-                                            .origin = KV_LINEAGE_RESTORE,
-                                            .parent = parent,
-                                            .fork_revision = fork_revision,
-                                            .start_s = NOON + 200};
-    f->writer.parent_end = source != NULL ? source->end : (struct backup_point){0};
-    add_backup(f, 50, 210);
-}
-
 /* lineage 0 = no recommendation. */
 static void expect_advice(struct fixture *f, struct backup_request request, uint64_t lineage, const char *words)
 {
@@ -362,175 +241,6 @@ static void test_the_later_of_two_restores_of_one_parent_is_recommended(void **s
     restore_again(*state, PRODUCTION, 11);
     expect_advice(*state, latest, THIRD, "the last");
     expect_advice(*state, at_second(210), THIRD, "covers");
-    const struct backup_catalog *catalog = &((struct fixture *)*state)->catalog;
-    assert_true(backup_is_current(catalog, backup_catalog_lineage(catalog, THIRD)));
-    assert_false(backup_is_current(catalog, backup_catalog_lineage(catalog, CHILD)));
-    assert_false(backup_is_current(catalog, backup_catalog_lineage(catalog, PRODUCTION)));
-}
-
-static bool is_current(struct fixture *f, uint64_t id)
-{
-    choose(f, latest);
-    return backup_is_current(&f->catalog, backup_catalog_lineage(&f->catalog, id));
-}
-
-static void test_a_restore_of_a_snapshot_file_outlives_no_lineage(void **state)
-{
-    add_backup(*state, 10, 10);
-    restore_again(*state, 0, 12);
-    assert_true(is_current(*state, THIRD));
-    assert_true(is_current(*state, PRODUCTION));
-}
-
-static void test_a_snapshot_file_may_be_from_a_second_bootstrap(void **state)
-{
-    struct fixture *f = *state;
-    add_backup(f, 10, 10);
-    f->writer.lineage = (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_BOOTSTRAP, .start_s = NOON + 100};
-    add_backup(f, 12, 110);
-    restore_again(f, 0, 12);
-    assert_true(is_current(f, PRODUCTION));
-}
-
-static void test_a_pruned_parent_may_have_been_a_second_bootstrap(void **state)
-{
-    add_backup(*state, 10, 10);
-    restore_again(*state, CHILD, 12);
-    assert_true(is_current(*state, PRODUCTION));
-}
-
-static void test_a_later_restore_of_a_pruned_parent_outlives_an_earlier_one(void **state)
-{
-    struct fixture *f = *state;
-    f->writer.lineage =
-        (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_RESTORE, .parent = PRODUCTION, .start_s = NOON + 100};
-    add_backup(f, 30, 110);
-    restore_again(f, PRODUCTION, 11);
-    assert_false(is_current(f, CHILD));
-    assert_true(is_current(f, THIRD));
-}
-
-static void test_a_moved_cluster_stays_current_if_the_old_one_returns_without_writes(void **state)
-{
-    struct fixture *f = *state;
-    fork_production(f, KV_LINEAGE_RESTORE, 20, ELSEWHERE);
-    add_backup(f, 20, 120);
-    assert_true(is_current(f, CHILD));
-}
-
-static void test_a_moved_cluster_stays_current_if_the_old_one_returns_with_writes(void **state)
-{
-    struct fixture *f = *state;
-    fork_production(f, KV_LINEAGE_RESTORE, 12, ELSEWHERE);
-    assert_true(is_current(f, CHILD));
-    add_segment(f, 21, 25, 105);
-    assert_true(is_current(f, PRODUCTION));
-    add_segment(f, 26, 30, 120);
-    assert_true(is_current(f, PRODUCTION));
-    assert_true(is_current(f, CHILD));
-}
-
-static void test_a_moved_cluster_stays_current_before_its_writes_are_backed_up(void **state)
-{
-    struct fixture *f = *state;
-    fork_production(f, KV_LINEAGE_RESTORE, 30, ELSEWHERE);
-    add_segment(f, 21, 40, 120);
-    assert_true(is_current(f, CHILD));
-}
-
-static void test_a_forced_copy_on_other_addresses_does_not_outlive_its_original(void **state)
-{
-    fork_production(*state, KV_LINEAGE_FORCE_NEW, 20, ELSEWHERE);
-    assert_true(is_current(*state, PRODUCTION));
-}
-
-static void test_a_drill_on_the_host_of_a_removed_member_does_not_outlive_production(void **state)
-{
-    fork_production(*state, KV_LINEAGE_RESTORE, 20, "http://b:2380");
-    assert_true(is_current(*state, PRODUCTION));
-}
-
-static void test_one_member_with_the_same_cluster_id_outlives_its_parent(void **state)
-{
-    fork_production(*state, KV_LINEAGE_FORCE_NEW, 20, "http://b:2380");
-    assert_false(is_current(*state, PRODUCTION));
-}
-
-/* A forced copy keeps its original's peer URLs, wherever it runs. */
-static void test_a_forced_cluster_does_not_outlive_the_writes_that_it_lacks(void **state)
-{
-    fork_production(*state, KV_LINEAGE_FORCE_NEW, 12, HERE);
-    assert_true(is_current(*state, PRODUCTION));
-}
-
-static void test_a_forced_cluster_outlives_a_parent_whose_writes_it_has(void **state)
-{
-    fork_production(*state, KV_LINEAGE_FORCE_NEW, 20, HERE);
-    assert_false(is_current(*state, PRODUCTION));
-}
-
-static void test_an_idle_copy_stays_current_if_its_original_is_restored(void **state)
-{
-    struct fixture *f = *state;
-    fork_production(f, KV_LINEAGE_FORCE_NEW, 20, ELSEWHERE);
-    add_segment(f, 21, 25, 120);
-    restore_again(f, PRODUCTION, 25);
-    assert_true(is_current(f, CHILD));
-}
-
-/* A cluster that moved to other hosts looks the same. */
-static void test_idle_production_stays_current_beside_a_drill(void **state)
-{
-    fork_production(*state, KV_LINEAGE_RESTORE, 12, ELSEWHERE);
-    assert_true(is_current(*state, PRODUCTION));
-}
-
-static void test_production_stays_current_beside_a_drill_from_its_parent(void **state)
-{
-    struct fixture *f = *state;
-    fork_production(f, KV_LINEAGE_RESTORE, 12, "http://c:2380");
-    f->writer.cluster_id = 0xc3;
-    snprintf(f->writer.peer_urls, sizeof f->writer.peer_urls, ELSEWHERE);
-    restore_again(f, PRODUCTION, 11);
-    assert_true(is_current(f, CHILD));
-}
-
-static void test_lost_data_stays_current_beside_a_second_bootstrap(void **state)
-{
-    struct fixture *f = *state;
-    add_backup(f, 10, 10);
-    f->writer.lineage = (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_BOOTSTRAP, .start_s = NOON + 100};
-    add_backup(f, 1, 110);
-    assert_true(is_current(f, PRODUCTION));
-    restore_again(f, CHILD, 1);
-    assert_true(is_current(f, PRODUCTION));
-}
-
-static void test_copies_that_run_at_the_same_time_are_both_current(void **state)
-{
-    struct fixture *f = *state;
-    add_backup(f, 10, 105);
-    f->writer.lineage =
-        (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_DIVERGED, .parent = PRODUCTION, .start_s = NOON + 100};
-    add_backup(f, 30, 110);
-    assert_true(is_current(f, PRODUCTION));
-    assert_true(is_current(f, CHILD));
-}
-
-static void test_a_rolled_back_copy_does_not_outlive_its_original(void **state)
-{
-    fork_production(*state, KV_LINEAGE_DIVERGED, 0, HERE);
-    assert_true(is_current(*state, PRODUCTION));
-}
-
-static void test_a_rolled_back_copy_of_a_pruned_parent_does_not_outlive_a_restore(void **state)
-{
-    struct fixture *f = *state;
-    restore_again(f, PRODUCTION, 11);
-    f->writer.lineage =
-        (struct kv_lineage){.id = CHILD, .origin = KV_LINEAGE_DIVERGED, .parent = PRODUCTION, .start_s = NOON + 300};
-    add_backup(f, 12, 310);
-    assert_true(is_current(f, THIRD));
 }
 
 static void test_siblings_that_ran_at_the_same_time_get_no_recommendation(void **state)
@@ -583,8 +293,6 @@ static void test_the_spans_include_the_parent_until_the_child_started(void **sta
     assert_int_equal(spans[1].to_s, NOON + 120);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -606,25 +314,6 @@ int main(void)
         TEST(test_a_time_in_no_lineage_gets_the_nearest_point),
         TEST(test_the_nearest_later_time_is_where_a_history_begins),
         TEST(test_the_later_of_two_restores_of_one_parent_is_recommended),
-        TEST(test_a_restore_of_a_snapshot_file_outlives_no_lineage),
-        TEST(test_a_snapshot_file_may_be_from_a_second_bootstrap),
-        TEST(test_a_pruned_parent_may_have_been_a_second_bootstrap),
-        TEST(test_a_later_restore_of_a_pruned_parent_outlives_an_earlier_one),
-        TEST(test_a_moved_cluster_stays_current_if_the_old_one_returns_without_writes),
-        TEST(test_a_moved_cluster_stays_current_if_the_old_one_returns_with_writes),
-        TEST(test_a_moved_cluster_stays_current_before_its_writes_are_backed_up),
-        TEST(test_a_forced_copy_on_other_addresses_does_not_outlive_its_original),
-        TEST(test_a_forced_cluster_does_not_outlive_the_writes_that_it_lacks),
-        TEST(test_a_forced_cluster_outlives_a_parent_whose_writes_it_has),
-        TEST(test_a_drill_on_the_host_of_a_removed_member_does_not_outlive_production),
-        TEST(test_one_member_with_the_same_cluster_id_outlives_its_parent),
-        TEST(test_an_idle_copy_stays_current_if_its_original_is_restored),
-        TEST(test_idle_production_stays_current_beside_a_drill),
-        TEST(test_production_stays_current_beside_a_drill_from_its_parent),
-        TEST(test_lost_data_stays_current_beside_a_second_bootstrap),
-        TEST(test_copies_that_run_at_the_same_time_are_both_current),
-        TEST(test_a_rolled_back_copy_does_not_outlive_its_original),
-        TEST(test_a_rolled_back_copy_of_a_pruned_parent_does_not_outlive_a_restore),
         TEST(test_siblings_that_ran_at_the_same_time_get_no_recommendation),
         TEST(test_a_cluster_on_other_addresses_gets_no_recommendation),
         TEST(test_a_parent_that_keeps_running_prevents_a_recommendation),
