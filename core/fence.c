@@ -17,13 +17,24 @@
 #define RECONSIDER_ELECTIONS 10
 #define DELIVERY_MS 1000 /* with an election timeout: how long a description may have been on its way */
 
+/* A member that cannot campaign, such as a learner, keeps naming a leader that has stepped down. So only messages count. A
+ * voter's longest wait for one is two election timeouts. */
+static bool follows_leader(const struct core *core)
+{
+    if (core->leader == RAFT_NONE || members_active_since(core, core->leader) == 0 || propose_is_held(core)) {
+        return false;
+    }
+    const uint64_t until_ms = raft_status(core->raft).leader_heard_ms + 2 * (uint64_t)core->config.election_ms;
+    return core_clock_ns(core) / 1000000 < until_ms;
+}
+
 /* A leader keeps its role for a while after it has lost its followers, and so does one that was paused. */
 static bool has_quorum(const struct core *core)
 {
     size_t count, connected = 0;
     const struct kv_member *members = kv_members(core->kv, &count);
     if (core->leader != core->config.member_id) {
-        return core->leader != RAFT_NONE && members_active_since(core, core->leader) != 0 && !propose_is_held(core);
+        return follows_leader(core);
     }
     for (size_t i = 0; i < count; i++) {
         connected +=

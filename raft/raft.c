@@ -352,6 +352,7 @@ struct raft_status raft_status(const struct raft *r)
                                 .degraded = raft_degraded(r),
                                 .quorum_full = raft_quorum_full(r),
                                 .conf_is_current = r->role == RAFT_LEADER && r->pending_conf_index <= r->applied,
+                                .leader_heard_ms = r->leader_heard_ms,
                                 .transferee = r->transferee,
                                 .transfers = r->transfers,
                                 .pending_reads = r->held_reads.count + r->confirming.count + r->asked.count,

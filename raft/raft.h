@@ -235,6 +235,7 @@ struct raft_status {
     bool degraded;            /* its disk is full, and the others are a quorum without it */
     bool quorum_full;         /* some disks are full, and the reachable members with free space are not a quorum */
     bool conf_is_current;     /* it leads, and has applied every configuration change in its log */
+    uint64_t leader_heard_ms; /* on a follower: when the leader's last message arrived */
     uint64_t transferee;      /* RAFT_NONE = no transfer in progress */
     uint64_t transfers;       /* elections that this member saw start with a leadership transfer */
     uint64_t pending_reads;   /* read index requests without a result yet */
