@@ -24,8 +24,23 @@ static bool follows_leader(const struct core *core)
     if (core->leader == RAFT_NONE || members_active_since(core, core->leader) == 0 || propose_is_held(core)) {
         return false;
     }
-    const uint64_t until_ms = raft_status(core->raft).leader_heard_ms + 2 * (uint64_t)core->config.election_ms;
-    return core_clock_ns(core) / 1000000 < until_ms;
+    const uint64_t heard_ms = raft_status(core->raft).leader_heard_ms;
+    return heard_ms > core->fence.stale_ms &&
+           core_clock_ns(core) / 1000000 < heard_ms + 2 * (uint64_t)core->config.election_ms;
+}
+
+/* A member that resumes reads heartbeats from a leader that may be long gone. A learner has no deadline that it could miss,
+ * so any long gap between its turns counts as a pause. */
+static void note_pause(struct core *core)
+{
+    struct fence *fence = &core->fence;
+    const bool has_gap = core->now_ms > fence->turn_ms + core->config.election_ms;
+    if (core->now_ms < core->proposals.held_until_ms) {
+        fence->stale_ms = core->proposals.held_until_ms;
+    } else if (has_gap && !raft_status(core->raft).voter) {
+        fence->stale_ms = core->now_ms + 2 * (uint64_t)core->config.heartbeat_ms;
+    }
+    fence->turn_ms = core->now_ms;
 }
 
 /* A leader keeps its role for a while after it has lost its followers, and so does one that was paused. */
@@ -53,6 +68,7 @@ void fence_init(struct core *core)
     fence->history = kv_history_of(core->kv, fence->filed, core->config.member_id);
     fence->start_commit = raft_status(core->raft).commit;
     fence->start_last = raft_last_index(core->raft);
+    fence->turn_ms = core->now_ms;
     fence->takeover = core->config.takeover;
     fence->clock_base_ms = core->wall_ms - (int64_t)core->now_ms;
     if (fence->takeover.reconsidered) {
@@ -126,6 +142,7 @@ void fence_slice(struct core *core)
     if (core->stopping) {
         return;
     }
+    note_pause(core);
     if (core->now_ms >= fence->quorum_ms + core->config.heartbeat_ms && has_quorum(core)) {
         fence->quorum_ms = core->now_ms;
     }

@@ -411,6 +411,8 @@ struct fence {
     int64_t clock_base_ms;  /* the wall clock minus the monotonic one, when this run started */
     struct core_own own;    /* the write that shows that this cluster has served beside a restore */
     uint64_t quorum_ms;     /* when it last had a quorum, to within a heartbeat; 0 = not in this run */
+    uint64_t turn_ms;       /* of the previous turn */
+    uint64_t stale_ms;      /* messages that it read up to this time may have waited during a pause */
     uint64_t reconsider_ms; /* no restart for a restore before this time */
     uint64_t warned_by;     /* the history for which CORE_CONFLICT_WARNED was reported */
     bool has_early_learner; /* CORE_CONFLICT_UNWARNED was */

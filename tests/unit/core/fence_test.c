@@ -329,6 +329,30 @@ static void test_a_snapshot_that_was_restored_alone_yields_to_a_quorum_that_list
     assert_int_equal(losses, 1);
 }
 
+/* --- the last quorum ---------------------------------------------------------------------------------------------- */
+
+/* The other members stop without closing their connections, as after a power failure. */
+static void test_heartbeats_that_waited_during_a_pause_show_no_quorum(void **state)
+{
+    (void)state;
+    enum { PAUSE_MS = 5000 };
+    start(3);
+    const size_t follower = (cluster_fixture_leader(&c) + 1) % 3;
+    c.far_ms[follower] = 150; /* so that it reads the last one after its first turn */
+    c.paused[follower] = true;
+    cluster_fixture_advance(&c, PAUSE_MS);
+    for (size_t i = 0; i < 3; i++) {
+        c.paused[i] = i != follower;
+    }
+    cluster_fixture_advance(&c, 900);
+    const Kedgepb__Standing *standing = core_history_describe(c.beds[follower].core, &arena)->standing;
+    assert_false(standing->has_quorum);
+    assert_true(standing->quorum_age_ms > PAUSE_MS);
+    memset(c.paused, 0, sizeof c.paused);
+    cluster_fixture_advance(&c, 5000);
+    assert_true(core_history_describe(c.beds[follower].core, &arena)->standing->has_quorum);
+}
+
 static int tear_down(void **state)
 {
     (void)state;
@@ -360,6 +384,7 @@ int main(void)
         TEST(test_a_second_bootstrap_keeps_writes_that_are_only_in_its_log),
         TEST(test_a_lone_member_of_another_origin_never_yields),
         TEST(test_a_snapshot_that_was_restored_alone_yields_to_a_quorum_that_lists_it),
+        TEST(test_heartbeats_that_waited_during_a_pause_show_no_quorum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
