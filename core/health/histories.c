@@ -30,6 +30,11 @@ static bool lists(const struct history_side *side, const char *name)
     return false;
 }
 
+static bool is_learner(const Kedgepb__History *member)
+{
+    return member->standing != NULL && member->standing->learner;
+}
+
 static void add_to_side(struct history_side *side, const Kedgepb__History *member)
 {
     for (size_t i = 0; i < side->count; i++) {
@@ -42,7 +47,7 @@ static void add_to_side(struct history_side *side, const Kedgepb__History *membe
         side->members[at] = side->members[at - 1];
     }
     side->members[at] = member;
-    side->voters += member->standing == NULL || !member->standing->learner;
+    side->voters += !is_learner(member);
     side->has_quorum |= member->has_leader || quorum_is_met(side->voters, side->members[0]->voters);
 }
 
@@ -244,10 +249,15 @@ static const char *word(struct arena *arena, const char *text)
     return shell_quote(arena, printable(arena, text));
 }
 
+/* A learner refuses changes of members. A side without a quorum is forced on its first member, which then votes. */
 static const char *kedgectl(const struct choice *choice)
 {
-    return arena_printf(choice->arena, "kedgectl --endpoints=%s",
-                        word(choice->arena, choice->kept->members[0]->client_url));
+    const struct history_side *kept = choice->kept;
+    const Kedgepb__History *target = kept->members[0];
+    for (size_t i = 1; kept->has_quorum && i < kept->count && is_learner(target); i++) {
+        target = kept->members[i];
+    }
+    return arena_printf(choice->arena, "kedgectl --endpoints=%s", word(choice->arena, target->client_url));
 }
 
 const char *histories_update_command(struct arena *arena, const Kedgepb__History *member)

@@ -689,6 +689,18 @@ static void test_voters_are_compared_only_at_a_common_index(void **state)
     expect("", "Healthy");
 }
 
+/* A learner refuses changes of members. */
+static void test_the_advice_sends_its_commands_to_a_voter(void **state)
+{
+    (void)state;
+    Kedgepb__Standing learner = KEDGEPB__STANDING__INIT;
+    learner.learner = true;
+    split_histories();
+    m[A].history.has_leader = true;
+    m[B].history.standing = &learner;
+    expect_advice("`kedgectl --endpoints=http://a:2379 member replace c`", true);
+}
+
 static void test_the_advice_has_the_commands_to_keep_either_history(void **state)
 {
     (void)state;
@@ -1172,6 +1184,7 @@ int main(void)
         cmocka_unit_test_setup(test_either_side_alone_reports_both_histories, set_up),
         cmocka_unit_test_setup(test_the_caller_finds_histories_that_do_not_know_of_each_other, set_up),
         cmocka_unit_test_setup(test_voters_are_compared_only_at_a_common_index, set_up),
+        cmocka_unit_test_setup(test_the_advice_sends_its_commands_to_a_voter, set_up),
         cmocka_unit_test_setup(test_the_advice_has_the_commands_to_keep_either_history, set_up),
         cmocka_unit_test_setup(test_a_recovered_cluster_says_that_it_has_one_voter, set_up),
         cmocka_unit_test_setup(test_a_learner_is_no_part_of_a_quorum, set_up),
