@@ -125,6 +125,18 @@ static bool is_ahead(const Kedgepb__Holder *a, const Kedgepb__Holder *b)
     return a->last_term != b->last_term ? a->last_term > b->last_term : a->last_index > b->last_index;
 }
 
+/* The others elect a leader unless they ask this host first, and they ask only their members and those in their flags. */
+static const char *how_to_start_others(const struct cluster_view *view, const struct host *first)
+{
+    if (!first->holder->lists_cluster) {
+        return "add the others to it with empty data directories";
+    }
+    if (first->member == NULL) {
+        return view_printf(view, "then start the others with %s in --initial-cluster", first->name);
+    }
+    return "then start the others";
+}
+
 static const char *how_to_keep(const struct cluster_view *view, struct hosts side)
 {
     const struct host *best = side.items;
@@ -135,9 +147,7 @@ static const char *how_to_keep(const struct cluster_view *view, struct hosts sid
     const char *config =
         *holder->config_file == '\0' ? "" : view_printf(view, " --config-file=%s", word(view, holder->config_file));
     return view_printf(view, "stop all members, run `kedgeutl recover --force%s` on the host of %s, start %s, and %s",
-                       config, best->name, best->name,
-                       holder->lists_cluster ? "then start the others"
-                                             : "add the others to it with empty data directories");
+                       config, best->name, best->name, how_to_start_others(view, best));
 }
 
 /* --- dropping them ------------------------------------------------------------------------------------------------ */

@@ -142,8 +142,8 @@ void takeover_print_warnings(const struct site *site, const struct takeover *t)
     if (site_is_dismissed(site)) {
         warn(&count,
              "a recovery had dismissed this member, and the result lacks that cluster's writes. Keep its members "
-             "stopped until %s runs, or they may serve again.",
-             site->config.name);
+             "stopped until %s runs, and list %s in their initial-cluster. Otherwise, they may serve again.",
+             site->config.name, site->config.name);
     }
     warn_of_later_writes(site, t, &count);
     if (!t->source.dry_run && !waits_for_majority(t)) {

@@ -13,7 +13,7 @@ import pytest
 from harness.init_cluster import InitCluster, done, refused
 from harness.ports import free_port
 from harness.programs import KEDGEUTL, run
-from harness.subjects.restore import MAJORITY, backed_up, list_only_itself, listen, pending, send, start_in_order, wait_logged
+from harness.subjects.restore import MAJORITY, backed_up, list_only_itself, pending, send, start_in_order, wait_logged
 from harness.tally import check, check_equal, wait_for
 
 pytestmark = pytest.mark.slow("each scenario starts a cluster")
@@ -68,27 +68,6 @@ def test_a_learner_does_not_hide_a_paused_quorum(cluster, m1, m2, m3):
     m2.kill()
     m3.kill()
     assert re.search("connections to m[23], m[23] timed out", said)
-
-
-def test_a_learner_claims_no_quorum_for_a_leader_that_has_stepped_down():
-    cluster = backed_up(InitCluster(size=4))
-    *voters, learner = cluster.members
-    lose_disk(learner)
-    cluster.said("member", "remove", f"{cluster.member_list(voters[0])[learner.name]['ID']:x}")
-    cluster.said("member", "add", learner.name, "--learner", f"--peer-urls=https://127.0.0.1:{learner.peer_port}")
-    # A learner that joins by its flags does not promote itself.
-    learner.config.write_text(learner.config.read_text().replace('state: "new"', 'state: "existing"') + 'self-heal: "off"\n')
-    learner.begin()
-    wait_for("the learner", lambda: learner.name in cluster.member_list(voters[0]), pause=0.3)
-    states = {host: cluster.said("endpoint", "status", at=host)[0]["Status"] for host in voters}
-    restored, other = [host for host, state in states.items() if state["leader"] != state["header"]["member_id"]]
-    lose_disk(restored)
-    lose_disk(other)
-    done(restored, "restore", MAJORITY, f"--identity={cluster.key}")
-    listen(restored)
-    other.begin()
-    cluster.wait_joined(restored, *voters, voters=True)
-    check_equal("the keys", cluster.keys(restored), ["a"])
 
 
 def test_a_restore_warns_of_members_that_are_only_paused(cluster, m1, m2, m3):

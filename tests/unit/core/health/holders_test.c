@@ -198,6 +198,7 @@ static void test_a_removed_member_expires_and_leaves_the_gate_open(void **state)
     cluster.now_ms += HOLDER_UNLISTED_MS - 1;
     expect_holders("b");
     expect_text(diagnosis().sentence, "b is no longer a member.");
+    expect_text(diagnosis().next, "start b, and then start the others with b in --initial-cluster.");
     expect_text(diagnosis().next, "on the host of b, and disable its service.");
     assert_true(gate_ready(&arena, ask(), 1).open);
     cluster.now_ms++;
