@@ -274,7 +274,8 @@ static const char *load(struct loading *l)
                             site_source_flag(l->arena, &l->source));
     }
     if (c->self_heal == SELF_HEAL_OFF) {
-        return "with self-heal off, the other members would not join. Use `kedgeutl snapshot restore` on every member";
+        return "with self-heal off, the other members would not join. Set it to repair on every member, or use "
+               "`kedgeutl snapshot restore` on every member";
     }
     return *c->data_dir == '/'
                ? NULL

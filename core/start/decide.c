@@ -234,10 +234,15 @@ static bool may_become_learner(const struct start_facts *f)
 static struct start_decision resume_unless_stopped(const struct start_facts *f)
 {
     const enum takeover_outcome outcome = f->takeover.outcome;
+    const bool is_dismissed = marks_say(f->files.marks, MEMBER_WAS_DISMISSED);
+    /* Even with --self-heal=off, a member that stays out must find the cluster and tell it of its writes. */
+    if (f->surveys == 0 && (is_dismissed || is_overtaken(f))) {
+        return act(START_SURVEY);
+    }
     if (is_overtaken(f)) {
         return refuse(START_OVERTAKEN, choice_advice(f));
     }
-    if (marks_say(f->files.marks, MEMBER_WAS_DISMISSED)) {
+    if (is_dismissed) {
         const bool may_join_later = repairs(f) && !(f->survey.quorum && f->survey.self == NULL);
         return (may_join_later ? wait_for : refuse)(START_DISMISSED, choice_advice(f));
     }

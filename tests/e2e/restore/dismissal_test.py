@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from harness.cluster import Cluster
-from harness.init_cluster import InitCluster, done
+from harness.init_cluster import InitCluster, done, refused
 from harness.programs import kedgeutl, said
 from harness.subjects.restore import FAST, check_whole, last_advice, pending, prepare, send, wait_logged
 from harness.tally import check, check_equal, wait_for
@@ -97,6 +97,30 @@ def test_removed_members_stay_out_while_the_survivor_is_down(cluster, m1, m2, m3
     cluster.start(m1)
     for host in (m2, m3):
         last_advice(host, "has dismissed this member")
+
+
+@slow
+def test_status_names_removed_members_with_later_writes_and_self_heal_off(cluster, m1, m2, m3):
+    recover(cluster, m1)
+    settings = {host: host.config.read_text() for host in (m2, m3)}
+    for host in (m2, m3):
+        host.config.write_text(settings[host] + 'self-heal: "off"\n')
+        cluster.said("member", "remove", host.name)
+    serve_without(cluster, m1, m2, m3)
+    cluster.put("old", at=m2)
+    for host in (m2, m3):
+        host.process.may_exit(1)
+    send(signal.SIGCONT, m1)
+    wait_for("the finding", lambda: "without the writes that m2 and m3" in cluster.ctl("status", at=m1).out, pause=0.3)
+
+    cluster.kill()
+    refused(m2, "Set it to repair on every member", "recover", "--force")
+    for host in (m2, m3):
+        host.config.write_text(settings[host])
+    done(m2, "recover", "--force")
+    cluster.start(m2)
+    cluster.start(m1, m3)
+    check_whole(cluster, ["a", "b", "old"])
 
 
 @slow

@@ -205,6 +205,8 @@ static const char *broken_rule(const struct start_facts *f, struct start_decisio
          "only an operator gives up writes that the others lack"},
         {d.action == START_RESUME && marks_say(f->files.marks, MEMBER_WAS_DISMISSED | MEMBER_WAS_OVERTAKEN),
          "a member that was dismissed or overtaken does not run"},
+        {start_is_about_restore(d.reason) && f->surveys == 0,
+         "a member that stays out of a restore has asked its peers, so that it can tell them of its writes"},
         {d.action == START_FORCE && !start_forces(f->settings, f->files.marks), "forcing takes effect once"},
         {d.action == START_REFUSE && (d.advice == 0 || d.reason == START_NO_REASON),
          "a refusal says why, and what to do"},
