@@ -13,7 +13,7 @@ import pytest
 from harness.init_cluster import InitCluster, done, refused
 from harness.ports import free_port
 from harness.programs import KEDGEUTL, run
-from harness.subjects.restore import MAJORITY, backed_up, list_only_itself, pending, send, start_in_order, wait_logged
+from harness.subjects.restore import MAJORITY, backed_up, list_only_itself, lose_disk, pending, send, start_in_order, wait_logged
 from harness.tally import check, check_equal, wait_for
 
 pytestmark = pytest.mark.slow("each scenario starts a cluster")
@@ -22,11 +22,6 @@ pytestmark = pytest.mark.slow("each scenario starts a cluster")
 @pytest.fixture
 def cluster():
     return backed_up(InitCluster())
-
-
-def lose_disk(host):
-    host.kill()
-    shutil.rmtree(host.data)
 
 
 def test_a_restore_finds_the_members_that_initial_cluster_lacks(cluster, m1, m2):

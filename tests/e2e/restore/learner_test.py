@@ -8,15 +8,10 @@ import signal
 import pytest
 
 from harness.init_cluster import InitCluster, done
-from harness.subjects.restore import MAJORITY, backed_up, listen, send
-from harness.tally import check_equal, wait_for
+from harness.subjects.restore import MAJORITY, backed_up, listen, lose_disk, send
+from harness.tally import check, check_equal, wait_for
 
 pytestmark = pytest.mark.slow("each scenario starts a cluster")
-
-
-def lose_disk(host):
-    host.kill()
-    shutil.rmtree(host.data)
 
 
 def change_peers(host, change):
@@ -94,12 +89,12 @@ def test_the_writes_of_a_learner_that_was_left_out_are_kept(cluster):
         return "".join(finding["next"] for finding in findings if "m4 is no longer a member" in finding["sentence"])
 
     steps = wait_for("the advice", advice, pause=0.3)
+    check("then start the others with m4 in --initial-cluster" in steps, steps)
     cluster.kill()
     done(learner, "recover", "--force")
     cluster.start(learner)
     for host in (m1, m2, m3):
-        if "then start the others with m4 in --initial-cluster" in steps:
-            change_peers(host, lambda peers: f"{peers},m4=https://127.0.0.1:{learner.peer_port}")
+        change_peers(host, lambda peers: f"{peers},m4=https://127.0.0.1:{learner.peer_port}")
         host.begin()
     for host in cluster.members:
         wait_for(f"the kept keys on {host.name}", lambda host=host: cluster.keys(host) == ["a", "old"], pause=0.3)

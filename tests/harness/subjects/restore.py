@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 from http.client import HTTPException
 
 from harness.tally import check, check_equal, wait_for
@@ -74,6 +75,11 @@ def start_in_order(cluster, first, keys):
 def send(number, *hosts):
     for host in hosts:
         host.process.send_signal(number)
+
+
+def lose_disk(host):
+    host.kill()
+    shutil.rmtree(host.data)
 
 
 def list_only_itself(host):
