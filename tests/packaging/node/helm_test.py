@@ -337,6 +337,9 @@ def t(request, cluster):
         yield t
 
 
-@pytest.mark.parametrize("t, scenario", [(name, one) for name, group in GROUPS.items() for one in group[1:]], indirect=["t"], scope="module")
-def test_on_a_kubelet(t, scenario):
+# pytest runs tests with an equal parameter together. A step names its group, so that a shared scenario does not mix two groups.
+@pytest.mark.parametrize("t, step", [pytest.param(name, (name, one), id=f"{name}-{one.__name__}")
+                                     for name, group in GROUPS.items() for one in group[1:]], indirect=["t"], scope="module")
+def test_on_a_kubelet(t, step):
+    _, scenario = step
     tally.run_steps([scenario], t, state=t.state)
