@@ -16,6 +16,7 @@ import (
 type registerInput struct {
 	kind          Kind
 	value, expect string
+	place         int // of a read, among those of its value
 }
 
 type registerOutput struct {
@@ -51,15 +52,7 @@ var register = porcupine.Model{
 	DescribeOperation: func(input, output any) string { return fmt.Sprintf("%+v -> %+v", input, output) },
 }
 
-// Reads that waited out an election all wait at the same time and may stand
-// anywhere in it, which takes the checker forever. It gets a few of each key;
-// all of them are for the other checks.
-const (
-	longRead  = 300 * time.Millisecond
-	longReads = 3
-)
-
-const keyLimit = 20 * time.Second // of CPU a key; none has come near
+const keyLimit = 20 * time.Second // for each key
 
 // checkKeys gives each key's history to the checker.
 func (h *History) checkKeys(v *Verdict, log eventLog) {
@@ -96,13 +89,7 @@ func (h *History) checkKeys(v *Verdict, log eventLog) {
 		}
 	}
 	keys := map[string][]porcupine.Operation{}
-	long := map[string]int{}
 	add := func(key string, op *Op, in registerInput, out registerOutput) {
-		if in.kind == Get && op.Return-op.Call > int64(longRead) {
-			if long[key]++; long[key] > longReads {
-				return
-			}
-		}
 		back := op.Return
 		if out.unknown {
 			back = end + 1 // it may happen at any time
@@ -154,7 +141,8 @@ func (h *History) checkKeys(v *Verdict, log eventLog) {
 	sort.Strings(names)
 	v.Keys = len(names)
 	for _, key := range names {
-		switch porcupine.CheckOperationsTimeout(register, keys[key], keyLimit) {
+		model, ops := orderReads(keys[key])
+		switch porcupine.CheckOperationsTimeout(model, ops, keyLimit) {
 		case porcupine.Illegal:
 			v.fail("the history of %s is not linearizable (%d operations)", key, len(keys[key]))
 		case porcupine.Unknown:
