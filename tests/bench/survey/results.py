@@ -22,6 +22,9 @@ LIMITS = {
     ("10 puts of 1 MB from 20 ms away", TIME): 1.25,
     ("Get 1 MB from 20 ms away", TIME): 1.25,
     ("Put 10 KB beside 100,000 free pages", CPU): 2,
+    ("50 puts of 1 MB", CPU): 1.25,
+    ("500 clients connect and watch", TIME): 1.5,
+    ("500 clients connect and watch", CPU): 1.5,
 }
 # These replace LIMITS at the size N.
 SMALL_LIMITS = {("Cold restart, catch up 2,000 entries", TIME): 1.4}
