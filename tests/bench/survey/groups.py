@@ -5,6 +5,7 @@ import os
 import time
 from collections.abc import Callable
 from typing import NamedTuple
+from unittest import mock
 
 import backup_history
 import cloud
@@ -50,6 +51,14 @@ def saturation(meter: Meter) -> None:
 def writes(meter: Meter) -> None:
     saturation(meter)
     workloads("writes", "holes")(meter)
+
+
+def connections_with_x25519(meter: Meter) -> None:
+    """Go's default key share is P-384, which has a looser limit. This row keeps the usual limit for all other work on a connection."""
+    row = "500 clients connect and watch"
+    with mock.patch.dict(os.environ, GODEBUG="tlsdemote256ecc=0"):
+        meter.workload("watches")
+    meter.costs = {f"{row}, X25519": meter.costs[row]}
 
 
 def administration(meter: Meter) -> None:
@@ -160,6 +169,7 @@ GROUPS = {
     "ranges": Group("100,000 keys", workloads("ranges")),
     "writes": Group("Writes: 5,000 from 100 clients", writes),
     "watches": Group("Watches", workloads("watches", "history")),
+    "x25519": Group("Clients that offer X25519", connections_with_x25519),
     "leases": Group("Leases and locks", workloads("leases", "locks")),
     "administration": Group("Administration", administration),
     "network": Group("Cloud network", network, in_cloud=True),
