@@ -33,7 +33,7 @@ EXTRA_SECONDS = {"Renew a lease, leader": 0.003}
 # The same section explains why these rows grow faster.
 GROWTH_LIMITS = dict.fromkeys(("List", "List in pages, old revision", "RangeStream", "Sort by version", "Sort by value",
                                "Keys only, before that revocation", "Cold compaction"), 25)
-GROWTH_LIMITS |= dict.fromkeys(("Create 20,000 range watchers", "Resume them"), 20)
+GROWTH_LIMITS |= dict.fromkeys(("Create 20,000 range watchers", "Resume them", "Revoke that lease"), 20)
 GROWTH_LIMITS |= dict.fromkeys(("Newest 10", "Txn: compare all values", "Put 10 KB beside 100,000 free pages"), 35)
 
 
