@@ -1,6 +1,7 @@
 """leases that are due at once, three members, the leader killed before: how long after their time the last one ends"""
 
 import os
+import statistics
 import time
 
 from lab import Others, load, turns
@@ -16,7 +17,7 @@ def ended(member):
     return metric(member, "etcd_debugging_lease_revoked_total")
 
 
-def measure(kind, folder, size):
+def run_once(kind, folder, size):
     ttl_s = max(30, size // GRANTED_A_SECOND)
     cluster = MeasuredCluster(kind, os.path.join(folder, "cluster"))
     leader = cluster.leader()
@@ -42,3 +43,11 @@ def measure(kind, folder, size):
     if kind == "kedge":
         yield from turns(next_one)
     cluster.close()
+
+
+def measure(kind, folder, size):
+    """The median of three runs. A step that grows with the leases is long in each, whereas the machine lengthens a turn only rarely."""
+    runs = [list(run_once(kind, os.path.join(folder, str(number)), size)) for number in range(3)]
+    for figures in zip(*runs):
+        name, unit, _, *bar = figures[0]
+        yield name, unit, statistics.median(figure[2] for figure in figures), *bar
