@@ -59,9 +59,11 @@ def test_a_paused_learner_does_not_keep_the_voters_from_joining(cluster):
     send(signal.SIGCONT, learner)
     learner.get("/metrics", 5)
     listen(m1)
+    wait_for("the learner to meet m1", lambda: re.search("refused a member|restarting the member", learner.output(2000)), pause=0.1)
+    # The learner dates "b" by when it resumed. Until its first write, m1 may restart for that, and the voters would then miss it.
+    cluster.put("new", at=m1)
     m2.begin()
     m3.begin()
-    cluster.put("new", at=m1)
     for host in (m2, m3):
         wait_for(f"the new key on {host.name}", lambda host=host: "new" in cluster.keys(host), pause=0.3)
 
