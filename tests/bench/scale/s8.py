@@ -17,9 +17,9 @@ def ended(member):
     return metric(member, "etcd_debugging_lease_revoked_total")
 
 
-def run_once(kind, folder, size):
+def run_once(kind, directory, size):
     ttl_s = max(30, size // GRANTED_A_SECOND)
-    cluster = MeasuredCluster(kind, os.path.join(folder, "cluster"))
+    cluster = MeasuredCluster(kind, os.path.join(directory, "cluster"))
     leader = cluster.leader()
     load(cluster, "lease", at=leader, total=size, ttl=ttl_s)
     for member in cluster.members if kind == "kedge" else ():
@@ -45,9 +45,11 @@ def run_once(kind, folder, size):
     cluster.close()
 
 
-def measure(kind, folder, size):
-    """The median of three runs. A step that grows with the leases is long in each, whereas the machine lengthens a turn only rarely."""
-    runs = [list(run_once(kind, os.path.join(folder, str(number)), size)) for number in range(3)]
+def measure(kind, directory, size):
+    """The worst of three runs, except for the longest turn."""
+    runs = [list(run_once(kind, os.path.join(directory, str(number)), size)) for number in range(3)]
     for figures in zip(*runs):
         name, unit, _, *bar = figures[0]
-        yield name, unit, statistics.median(figure[2] for figure in figures), *bar
+        # A step that grows with the leases is long in each run, whereas the machine lengthens a turn only rarely.
+        choose = statistics.median if name.startswith("longest turn") else max
+        yield name, unit, choose(figure[2] for figure in figures), *bar
