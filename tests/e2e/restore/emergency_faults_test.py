@@ -191,6 +191,11 @@ def test_recover_names_the_better_choice():
     mark.unlink()
     done(m2, "recover")
     cluster.start(m2)
+    # Three old members that start together elect a leader within a few heartbeats. They would overtake a slow m2.
+    cluster.wait_joined(m2, m1)
+    for host in others:
+        host.begin()
+        cluster.wait_joined(m2, host)
     supervise(cluster, ["a", "b"])
 
 
