@@ -23,26 +23,29 @@ func (v *Verdict) fail(format string, arguments ...any) {
 	}
 }
 
-// WaitWatches waits until every watch has seen all that there is up to a
-// revision. A watch of a prefix ends by the probe's key, if its prefix has it.
+// WaitWatches waits until every watch has seen all that there is up to a revision.
 func (h *History) WaitWatches(revision int64, limit time.Duration) {
 	deadline := time.Now().Add(limit)
-	for time.Now().Before(deadline) {
-		behind := false
-		for _, w := range h.watches {
-			wanted := revision
-			if w.Until > 0 {
-				wanted = min(wanted, w.Until)
-			}
-			behind = behind || (w.Kind.Prefix == "" && w.position() < wanted)
+	wait := func(w *Watch, wanted int64) {
+		for w.position() < wanted && time.Now().Before(deadline) {
+			time.Sleep(20 * time.Millisecond)
 		}
-		if !behind {
-			// Those of a part of the keys can't tell; what they lack now is missing.
-			time.Sleep(500 * time.Millisecond)
-			return
-		}
-		time.Sleep(20 * time.Millisecond)
 	}
+	for _, w := range h.watches {
+		if w.Kind.Prefix == "" {
+			wait(w, w.end(revision))
+		}
+	}
+	// Only the watches of everything know the last event of a prefix.
+	for _, w := range h.watches {
+		if w.Kind.Prefix == "" {
+			continue
+		}
+		for _, other := range h.watches {
+			wait(w, other.lastRevisionOf(w.Kind.Prefix, w.end(revision)))
+		}
+	}
+	time.Sleep(500 * time.Millisecond) // for events that are sent twice
 }
 
 // Check judges the history up to a revision that every watch was given the time
@@ -52,10 +55,7 @@ func (h *History) Check(upTo int64, leases bool) *Verdict {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, w := range h.watches {
-		upTo := upTo
-		if w.Until > 0 {
-			upTo = min(upTo, w.Until)
-		}
+		upTo := w.end(upTo)
 		w.events = w.events[:sort.Search(len(w.events), func(i int) bool { return w.events[i].Mod > upTo })]
 	}
 	v := &Verdict{Operations: len(h.ops), Watches: len(h.watches), Failures: slices.Clone(h.failures), Leases: len(h.leases)}

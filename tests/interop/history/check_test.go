@@ -3,6 +3,7 @@ package history
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
@@ -169,6 +170,26 @@ func TestAnEventAfterItsProgressIsTold(t *testing.T) {
 	w.take(h, eventsOf(3))
 	if len(h.failures) == 0 || !strings.Contains(h.failures[0], "after progress to 5") {
 		t.Errorf("expected a failure, got %q", h.failures)
+	}
+}
+
+// gRPC's backoff can keep one client away for seconds after the others have reconnected.
+func TestTheWaitIncludesALateWatchOfAPrefix(t *testing.T) {
+	h := New()
+	all := &Watch{From: 2, last: 1}
+	late := &Watch{Kind: WatchKind{Prefix: "k"}, From: 2, last: 1}
+	h.watches = []*Watch{late, all, {Kind: WatchKind{Prefix: "unused"}, From: 2, last: 1}}
+	all.take(h, eventsOf(2))
+	all.take(h, []*mvccpb.Event{{Kv: &mvccpb.KeyValue{Key: []byte("other"), ModRevision: 3}}})
+	all.take(h, eventsOf(4))
+	time.AfterFunc(time.Second, func() { late.take(h, eventsOf(2)) })
+	begun := time.Now()
+	h.WaitWatches(3, time.Minute)
+	if late.position() != 2 {
+		t.Error("the wait ended before the late watch had its event")
+	}
+	if time.Since(begun) >= time.Minute {
+		t.Error("the wait expected an event of another prefix or a later revision")
 	}
 }
 

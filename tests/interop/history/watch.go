@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -46,6 +47,26 @@ func (w *Watch) position() int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.last
+}
+
+// end is the last revision that the watch must see, in a history that ends at upTo.
+func (w *Watch) end(upTo int64) int64 {
+	if w.Until > 0 {
+		return min(upTo, w.Until)
+	}
+	return upTo
+}
+
+// lastRevisionOf returns the revision of the watch's last event of a prefix up to upTo, or 0.
+func (w *Watch) lastRevisionOf(prefix string, upTo int64) int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, e := range slices.Backward(w.events) {
+		if e.Mod <= upTo && strings.HasPrefix(e.Key, prefix) {
+			return e.Mod
+		}
+	}
+	return 0
 }
 
 // take adds the events of one response.
