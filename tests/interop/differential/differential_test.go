@@ -258,7 +258,7 @@ func TestADifferenceIsShrunkToTheOperationsThatShowIt(t *testing.T) {
 	if err != nil || found == nil {
 		t.Fatalf("expected a difference, got %v, %v", found, err)
 	}
-	best, last, steps, attempts := lab.shrink(operations, found, 60*time.Second)
+	best, last, steps, attempts := lab.shrink(operations, found, 5*time.Minute) // it ends when it is done; a busy machine needs over a minute
 	if last == nil {
 		t.Fatal("expected the difference to show again")
 	}
