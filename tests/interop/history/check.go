@@ -36,7 +36,7 @@ func (h *History) WaitWatches(revision int64, limit time.Duration) {
 			wait(w, w.end(revision))
 		}
 	}
-	// Only the watches of everything know the last event of a prefix.
+	// A watch of a prefix skips revisions, so its last event is the last one that any watch saw for that prefix.
 	for _, w := range h.watches {
 		if w.Kind.Prefix == "" {
 			continue
