@@ -465,7 +465,7 @@ void http2_cut_streams(struct http2 *h, bool (*chosen)(const struct call *call),
     http2_flush(h);
 }
 
-static void begin_goaway(struct http2 *h)
+void http2_drain(struct http2 *h)
 {
     if (!h->draining) {
         h->draining = true;
@@ -479,15 +479,6 @@ static void begin_goaway(struct http2 *h)
 void http2_ask_to_reconnect(struct http2 *h)
 {
     if (now_ms(h) >= h->opened_ms + RECONNECT_AGE_MS) {
-        begin_goaway(h);
-    }
-}
-
-void http2_drain(struct http2 *h)
-{
-    begin_goaway(h);
-    list_each(node, &h->streams) /* after GOAWAY, so that clients do not retry on this connection */
-    {
-        stream_stop(container_of(node, struct stream, node));
+        http2_drain(h);
     }
 }

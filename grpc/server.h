@@ -75,9 +75,13 @@ void server_accept_status_clients(struct server *server);
  * interceptor must check who sent those. */
 void server_accept_peer(struct server *server, struct connection *connection, const struct http1_options *pages);
 
+/* The time that a client gets to reconnect before its streams fail. Node's etcd3 closes its channel when a stream fails.
+ * That fails the calls that still wait for the new connection, and the client then sends nothing for 5 s. */
+#define SERVER_STREAM_GRACE_MS 200
+
 /* Stops gracefully: closes the listeners and sends GOAWAY on each connection. Long-lived streams (watches, keepalives)
- * fail with ERR_STOPPED right after their queued messages. Other calls get grace_ms to finish; then their connections
- * are closed. on_stopped is called when no connection is left. (etcd keeps streams open for its grace period of 7 s and
+ * fail with ERR_STOPPED after SERVER_STREAM_GRACE_MS. Other calls get grace_ms to finish; then their connections are
+ * closed. on_stopped is called when no connection is left. (etcd keeps streams open for its grace period of 7 s and
  * then closes their connections; clients see Unavailable in both cases.) */
 void server_stop(struct server *server, uint64_t grace_ms, void (*on_stopped)(void *owner), void *owner);
 /* Fails the streaming calls for which `wanted` returns true with this error, after their queued messages. Their

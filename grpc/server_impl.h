@@ -77,7 +77,7 @@ struct server {
     uint64_t last_look_ms, look_before_ms; /* times of the last two server_sample_clients calls */
     bool started, stopping;
     bool releasing; /* the next iteration serves the connections that waited for server_start */
-    struct loop_timer grace;
+    struct loop_timer grace, stream_grace;
     void (*on_stopped)(void *owner);
     void *on_stopped_owner;
 };
@@ -258,7 +258,6 @@ void stream_resume(struct stream *stream);
 void stream_renew_window(struct stream *stream);       /* after the client has acknowledged another initial window */
 void stream_cancel(struct stream *stream, int reason); /* calls on_cancel; sends no status */
 void stream_cut(struct stream *stream, bool (*chosen)(const struct call *call), int error);
-void stream_stop(struct stream *stream); /* at shutdown: cancels a bidirectional streaming call */
 void stream_pool_free(struct server *server);
 /* Reports the stream's buffered input to its connection and to the memory limit. */
 void stream_recount(struct stream *stream);

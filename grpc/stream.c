@@ -413,13 +413,6 @@ static void cut(struct stream *s, int error)
     stream_finish(s, error_code(error), bytes_str(error_text(error)));
 }
 
-void stream_stop(struct stream *s)
-{
-    if (s->phase == STREAM_RUNNING && s->call.route->kind == CALL_STREAM) {
-        cut(s, ERR_STOPPED);
-    }
-}
-
 void stream_cut(struct stream *s, bool (*chosen)(const struct call *call), int error)
 {
     if (s->phase == STREAM_RUNNING && s->call.route->kind != CALL_UNARY && chosen(&s->call)) {

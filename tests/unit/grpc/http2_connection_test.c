@@ -219,6 +219,9 @@ static void test_stop_is_told_with_two_goaways_and_ends_streams_of_messages(void
     raw_http2_message(&f->raw, 3, END, "\x0a\1x", 3);
     http2_fixture_expect(f, "");
     server_stop(f->server, 5000, stopped, NULL);
+    for (int i = 0; i < 800 && f->cancels == 0; i++) {
+        loop_step(&f->loop, 5);
+    }
     http2_fixture_expect(f, "GOAWAY 2147483647 NO_ERROR \n"
                             "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=14 "
                             "grpc-message=etcdserver: server stopped\n"

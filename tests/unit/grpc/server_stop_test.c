@@ -46,9 +46,8 @@ static void test_stop_cancels_what_outlasts_the_grace(void **state)
     assert_int_equal(s->cancel_reason, ERR_STOPPED);
 }
 
-/* A watch would outlast any grace: its client hears at once that it has to go elsewhere, after what was queued for
- * it. */
-static void test_stop_ends_streams_at_once_after_what_they_have_queued(void **state)
+/* A watch would outlast any grace period. It is served only while its client moves the other calls. */
+static void test_stop_serves_streams_briefly_and_then_ends_them(void **state)
 {
     struct call_fixture *s = *state;
     bool is_stopped = false;
@@ -57,14 +56,16 @@ static void test_stop_ends_streams_at_once_after_what_they_have_queued(void **st
     assert_int_equal(call_fixture_receive(s, stream)->watch_id, 1);
     Etcdserverpb__WatchResponse last = ETCDSERVERPB__WATCH_RESPONSE__INIT;
     last.watch_id = 2;
-    call_send_message(s->kept, &last.base);
     uint64_t begin = loop_now_ms(&s->loop);
     server_stop(s->server, 5000, stopped, &is_stopped);
-    assert_int_equal(s->cancel_reason, ERR_STOPPED);
+    assert_int_equal(s->cancels, 0);
+    call_send_message(s->kept, &last.base);
     assert_int_equal(call_fixture_receive(s, stream)->watch_id, 2);
     struct client_status status = call_fixture_receive_end(s, stream);
     assert_int_equal(status.code, GRPC_UNAVAILABLE);
     assert_string_equal(status.text, "etcdserver: server stopped");
+    assert_int_equal(s->cancel_reason, ERR_STOPPED);
+    assert_true(loop_now_ms(&s->loop) - begin >= SERVER_STREAM_GRACE_MS);
     client_stream_close(stream);
     step_until_stopped(s, &is_stopped);
     assert_true(loop_now_ms(&s->loop) - begin < 4000);
@@ -77,7 +78,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_stop_lets_running_calls_end_and_refuses_new_ones),
         TEST(test_stop_cancels_what_outlasts_the_grace),
-        TEST(test_stop_ends_streams_at_once_after_what_they_have_queued),
+        TEST(test_stop_serves_streams_briefly_and_then_ends_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
