@@ -3,6 +3,7 @@
 #include "base/pb/pb.h"
 #include "grpc/service/services.h"
 #include "server/proxy/call_log.h"
+#include "server/proxy/keepalives.h"
 #include "server/proxy/metadata.h"
 #include "server/proxy/namespace.h"
 #include "server/proxy/passage.h"
@@ -86,6 +87,12 @@ static void open_watches(void *service, struct call *call)
     watches_open(&forward->watches, call);
 }
 
+static void open_keepalives(void *service, struct call *call)
+{
+    const struct forward *forward = service;
+    keepalives_open(forward->members, call);
+}
+
 static void pass_on(void *service, struct call *call, const ProtobufCMessage *request)
 {
     struct forward *forward = service;
@@ -152,6 +159,8 @@ static void add(void *arg, const struct call_route *route, const struct call_cou
         own->unary = list_members;
     } else if (strcmp(route->path, "/etcdserverpb.Watch/Watch") == 0) {
         own->open = open_watches;
+    } else if (strcmp(route->path, "/etcdserverpb.Lease/LeaseKeepAlive") == 0) {
+        own->open = open_keepalives;
     }
     server_route(all->server, own, 1, all->forward);
 }

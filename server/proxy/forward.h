@@ -1,5 +1,5 @@
-/* Forwards gRPC calls to the members, message by message. This covers every method except Watch, whose streams are
- * coalesced (watches.h). Metadata (which identifies the client), deadlines and cancellations are forwarded too.
+/* Forwards gRPC calls to the members, message by message. This covers every method except Watch (watches.h) and
+ * LeaseKeepAlive (keepalives.h). Metadata (which identifies the client), deadlines and cancellations are forwarded too.
  * Nothing is cached.
  *
  * Thread: the event loop. */

@@ -90,3 +90,9 @@ void members_follow(struct members *members, uint64_t interval_ms)
     members->timer.fire = ask;
     loop_timer_set(members->loop, &members->timer, loop_now_ms(members->loop) + interval_ms);
 }
+
+/* "No leader" has the same gRPC code as a lost connection, so etcd's exact message is the only signal on the wire. */
+bool members_is_loss(enum grpc_code code, const char *text)
+{
+    return (code == GRPC_UNAVAILABLE || code == GRPC_INTERNAL) && strcmp(text, error_text(ERR_NO_LEADER)) != 0;
+}

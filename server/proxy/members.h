@@ -18,5 +18,7 @@ struct members {
 void members_open(struct members *members, struct loop *loop, const struct client_options *options);
 /* Refreshes the endpoints periodically from the cluster's member list. */
 void members_follow(struct members *members, uint64_t interval_ms);
+/* True if a stream that ended with this status has lost its member, and can continue on another one. */
+bool members_is_loss(enum grpc_code code, const char *text);
 
 #endif

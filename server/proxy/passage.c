@@ -193,7 +193,9 @@ static void on_request(struct call *call, const ProtobufCMessage *message)
 
 static void on_half_close(struct call *call)
 {
-    client_half_close(((struct passage *)call->state)->upstream);
+    struct passage *p = call->state;
+    p->half_closed = true;
+    client_half_close(p->upstream);
 }
 
 static void on_client_writable(struct call *call)

@@ -34,6 +34,7 @@ struct passage {
     struct buffer piece;          /* what the source has got from the server */
     size_t piece_read;            /* how much of it the client has got */
     bool reading;                 /* the source is being read */
+    bool half_closed;             /* the client has sent its last message */
     bool responded;               /* the server has sent a message */
     bool unsent;                  /* for on_end: the server certainly did not process the call */
 };

@@ -380,12 +380,11 @@ static void on_message(struct client_call *far, struct bytes message)
     }
 }
 
-/* If the member was lost, its watchers move to another member. Any other error goes to their clients. "No leader" has
- * the same gRPC code as a lost connection, so etcd's exact message is the only signal on the wire. */
+/* If the member was lost, its watchers move to another member. Any other error goes to their clients. */
 static void on_end(struct client_call *far, enum grpc_code code, const char *text)
 {
     struct upstream *t = client_call_state(far);
-    bool lost = (code == GRPC_UNAVAILABLE || code == GRPC_INTERNAL) && strcmp(text, error_text(ERR_NO_LEADER)) != 0;
+    bool lost = members_is_loss(code, text);
     t->far = NULL;
     while (!t->closing) {
         struct watcher *w = first_of(t);

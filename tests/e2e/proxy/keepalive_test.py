@@ -1,0 +1,106 @@
+"""A lease keepalive stream through the gRPC proxy outlives the member that served it."""
+
+import queue
+import signal
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+import pytest
+
+from harness.cluster import Stubs, pb
+from harness.grpc_proxy import Proxy
+from harness.member import Member
+from harness.programs import KEDGE
+from harness.tally import check_equal, wait_for
+
+pytestmark = pytest.mark.exposed
+
+
+class Renewals:
+    def __init__(self, stubs, **options):
+        self.requests = queue.Queue()
+        self.responses = stubs.lease.LeaseKeepAlive(iter(self.requests.get, None), timeout=120, **options)
+
+    def send(self, *leases):
+        for lease in leases:
+            self.requests.put(pb.LeaseKeepAliveRequest(ID=lease))
+
+    def expect(self, *leases):
+        check_equal("renewed", [(one.ID, one.TTL > 0) for one in (next(self.responses) for _ in leases)], [(lease, True) for lease in leases])
+
+    def renew(self, *leases):
+        self.send(*leases)
+        self.expect(*leases)
+
+
+def grant(server, *leases, ttl=600):
+    with Stubs(server) as stubs:
+        for lease in leases:
+            stubs.lease.LeaseGrant(pb.LeaseGrantRequest(ID=lease, TTL=ttl), timeout=60)
+
+
+def keepalive_count(page, name):
+    return sum(int(line.split()[-1]) for line in page.splitlines() if line.startswith(name) and '"LeaseKeepAlive"' in line)
+
+
+@pytest.mark.parametrize("end", [Member.stop, Member.kill], ids=["stop", "kill"])
+def test_the_stream_survives_a_restart(program, member, end):
+    grant(member, 1, ttl=30)  # etcd's proxy responds only when it renews the lease itself, after a third of the TTL
+    with Proxy(program, f"--endpoints={member.endpoint}") as proxy, Stubs(proxy) as stubs:
+        renewals = Renewals(stubs)
+        renewals.renew(1)
+        end(member)
+        member.start()
+        renewals.renew(1)
+        renewals.requests.put(None)
+
+
+def test_renewals_that_a_lost_member_took_get_one_response_each(cluster):
+    grant(cluster.leader(), 1, 2, 3)
+    followers = cluster.followers()
+    with Proxy(KEDGE, "--endpoints=" + ",".join(one.endpoint for one in followers)) as proxy, Stubs(proxy) as stubs:
+        renewals = Renewals(stubs)
+        renewals.renew(1, 2, 3)
+        serving = max(followers, key=lambda one: keepalive_count(one.get("/metrics"), "grpc_server_started_total"))
+        serving.process.send_signal(signal.SIGSTOP)
+        renewals.send(3, 1, 3, 2)
+        renewals.requests.put(None)
+        wait_for("the proxy has them", lambda: keepalive_count(proxy.get("/proxy/metrics"), "grpc_server_msg_received_total") == 7)
+        serving.kill()
+        renewals.expect(3, 1, 3, 2)
+        check_equal("further responses", list(renewals.responses), [])
+
+
+def test_a_client_that_requires_a_leader_hears_of_its_loss(cluster):
+    grant(cluster.leader(), 1)
+    survivor = cluster.followers()[0]
+    with Proxy(KEDGE, f"--endpoints={survivor.endpoint}") as proxy, Stubs(proxy) as stubs:
+        renewals = Renewals(stubs, metadata=[("hasleader", "true")])
+        renewals.renew(1)
+        cluster.kill(*(one for one in cluster.members if one is not survivor))
+        with pytest.raises(grpc.RpcError, match="etcdserver: no leader"):
+            next(renewals.responses)
+        renewals.requests.put(None)
+
+
+def test_a_member_that_refuses_every_stream_ends_the_clients_stream():
+    refusals = []
+
+    def refuse(_, context):
+        refusals.append(True)
+        context.abort(grpc.StatusCode.UNAVAILABLE, "not now")
+
+    with ThreadPoolExecutor(1) as threads:
+        handlers = {"LeaseKeepAlive": grpc.stream_stream_rpc_method_handler(refuse)}
+        server = grpc.server(threads, [grpc.method_handlers_generic_handler("etcdserverpb.Lease", handlers)])
+        port = server.add_insecure_port("127.0.0.1:0")
+        server.start()
+        try:
+            with Proxy(KEDGE, f"--endpoints=127.0.0.1:{port}") as proxy, Stubs(proxy) as stubs:
+                renewals = Renewals(stubs)
+                with pytest.raises(grpc.RpcError, match="not now"):
+                    renewals.renew(1)
+                renewals.requests.put(None)
+        finally:
+            server.stop(None).wait()
+    check_equal("attempts", len(refusals), 5)
