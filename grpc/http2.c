@@ -56,6 +56,9 @@ static void set_timer(struct http2 *h)
     if ((h->answering > 0 || h->streaming || h->draining || h->bandwidth_ping.held) && check < at) {
         at = check;
     }
+    if (h->server->stopping && h->streams_end_ms != 0 && h->streams_end_ms < at) {
+        at = h->streams_end_ms;
+    }
     loop_timer_set(h->server->loop, &h->timer, at);
 }
 
@@ -69,6 +72,11 @@ static void final_goaway(struct http2 *h)
     http2_flush(h);
 }
 
+static bool is_bidirectional(const struct call *call)
+{
+    return call->route->kind == CALL_STREAM;
+}
+
 static void on_timer(struct loop_timer *timer)
 {
     struct http2 *h = container_of(timer, struct http2, timer);
@@ -78,6 +86,10 @@ static void on_timer(struct loop_timer *timer)
     http2_release_ping(h, SIZE_MAX);
     if (h->draining) {
         final_goaway(h);
+    }
+    if (h->server->stopping && h->streams_end_ms != 0 && now >= h->streams_end_ms) {
+        h->streams_end_ms = 0;
+        http2_cut_streams(h, is_bidirectional, ERR_STOPPED);
     }
     if (h->ping_deadline_ms != 0 && now >= h->ping_deadline_ms) {
         connection_close(h->connection);
@@ -126,6 +138,8 @@ static void ping_answered(struct http2 *h, const uint8_t *data)
 {
     window_ping_answered(h, data);
     if (memcmp(data, drain_ping, sizeof drain_ping) == 0 && h->draining) {
+        h->streams_end_ms = now_ms(h) + SERVER_STREAM_GRACE_MS; /* the ack shows that the client has read GOAWAY */
+        set_timer(h);
         final_goaway(h);
     }
 }
@@ -471,8 +485,8 @@ void http2_drain(struct http2 *h)
         h->draining = true;
         nghttp2_submit_shutdown_notice(h->session);
         nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, drain_ping);
-        set_timer(h);
     }
+    set_timer(h); /* a connection that was asked to reconnect earlier may have streams that are due now */
     http2_flush(h);
 }
 

@@ -407,16 +407,6 @@ void server_cut_streams(struct server *server, bool (*wanted)(const struct call 
     }
 }
 
-static bool is_bidirectional(const struct call *call)
-{
-    return call->route->kind == CALL_STREAM;
-}
-
-static void stream_grace_over(struct loop_timer *timer)
-{
-    server_cut_streams(container_of(timer, struct server, stream_grace), is_bidirectional, ERR_STOPPED);
-}
-
 void server_stop(struct server *server, uint64_t grace_ms, void (*on_stopped)(void *owner), void *owner)
 {
     server->stopping = true;
@@ -432,8 +422,6 @@ void server_stop(struct server *server, uint64_t grace_ms, void (*on_stopped)(vo
     }
     close_connections(server, grace_ms == 0);
     loop_timer_set(server->loop, &server->grace, loop_now_ms(server->loop) + grace_ms);
-    server->stream_grace.fire = stream_grace_over;
-    loop_timer_set(server->loop, &server->stream_grace, loop_now_ms(server->loop) + SERVER_STREAM_GRACE_MS);
     if (list_empty(&server->ports)) {
         server_session_gone(server);
     }
@@ -455,7 +443,6 @@ void server_free(struct server *server)
         loop_step(server->loop, 10);
     }
     loop_timer_stop(server->loop, &server->grace);
-    loop_timer_stop(server->loop, &server->stream_grace);
     loop_hook_remove(server->loop, &server->hook);
     request_memory_close(&server->request_memory);
     stream_pool_free(server);

@@ -80,9 +80,9 @@ void server_accept_peer(struct server *server, struct connection *connection, co
 #define SERVER_STREAM_GRACE_MS 200
 
 /* Stops gracefully: closes the listeners and sends GOAWAY on each connection. Long-lived streams (watches, keepalives)
- * fail with ERR_STOPPED after SERVER_STREAM_GRACE_MS. Other calls get grace_ms to finish; then their connections are
- * closed. on_stopped is called when no connection is left. (etcd keeps streams open for its grace period of 7 s and
- * then closes their connections; clients see Unavailable in both cases.) */
+ * fail with ERR_STOPPED, SERVER_STREAM_GRACE_MS after their client has acknowledged GOAWAY. Connections that remain
+ * after grace_ms are closed. on_stopped is called when no connection is left. (etcd keeps streams open for its grace
+ * period of 7 s and then closes their connections; clients see Unavailable in both cases.) */
 void server_stop(struct server *server, uint64_t grace_ms, void (*on_stopped)(void *owner), void *owner);
 /* Fails the streaming calls for which `wanted` returns true with this error, after their queued messages. Their
  * services get on_cancel. */

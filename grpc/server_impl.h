@@ -77,7 +77,7 @@ struct server {
     uint64_t last_look_ms, look_before_ms; /* times of the last two server_sample_clients calls */
     bool started, stopping;
     bool releasing; /* the next iteration serves the connections that waited for server_start */
-    struct loop_timer grace, stream_grace;
+    struct loop_timer grace;
     void (*on_stopped)(void *owner);
     void *on_stopped_owner;
 };
@@ -133,6 +133,7 @@ struct http2 {
     struct loop_timer timer;
     uint64_t opened_ms, last_read_ms;
     uint64_t ping_deadline_ms; /* 0 = no keepalive ping is outstanding */
+    uint64_t streams_end_ms;   /* from then on, a stopping server ends the bidirectional streams; 0 = not due */
     uint64_t last_ping_ms;     /* when the client last sent a ping */
     bool pinged;               /* last_ping_ms is set */
     bool sent_since_ping;      /* DATA or HEADERS were sent since the client's last ping; resets `strikes` */

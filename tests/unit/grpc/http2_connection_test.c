@@ -219,14 +219,21 @@ static void test_stop_is_told_with_two_goaways_and_ends_streams_of_messages(void
     raw_http2_message(&f->raw, 3, END, "\x0a\1x", 3);
     http2_fixture_expect(f, "");
     server_stop(f->server, 5000, stopped, NULL);
-    for (int i = 0; i < 800 && f->cancels == 0; i++) {
+    const uint64_t stopped_ms = loop_now_ms(&f->loop);
+    while (loop_now_ms(&f->loop) < stopped_ms + SERVER_STREAM_GRACE_MS + 100) {
         loop_step(&f->loop, 5);
     }
-    http2_fixture_expect(f, "GOAWAY 2147483647 NO_ERROR \n"
-                            "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=14 "
-                            "grpc-message=etcdserver: server stopped\n"
-                            "RST_STREAM 1 NO_ERROR\n"
-                            "GOAWAY 3 NO_ERROR \n");
+    assert_int_equal(f->cancels, 0); /* the client has not read GOAWAY yet */
+    const char *frames = raw_http2_receive(&f->raw, 1);
+    while (strstr(frames, "RST_STREAM") == NULL && strstr(frames, "EOF") == NULL) {
+        frames = raw_http2_receive(&f->raw, 0); /* appends to the earlier frames */
+    }
+    assert_true(loop_now_ms(&f->loop) >= stopped_ms + (uint64_t)2 * SERVER_STREAM_GRACE_MS + 100);
+    assert_string_equal(frames, "GOAWAY 2147483647 NO_ERROR \n"
+                                "GOAWAY 3 NO_ERROR \n"
+                                "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=14 "
+                                "grpc-message=etcdserver: server stopped\n"
+                                "RST_STREAM 1 NO_ERROR\n");
     raw_http2_frame(&f->raw, NGHTTP2_RST_STREAM, 0, 3, "\0\0\0\x08", 4);
     http2_fixture_expect(f, "EOF\n");
     assert_int_equal(f->cancels, 2);
