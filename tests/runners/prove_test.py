@@ -289,6 +289,15 @@ def test_a_real_suite_depends_on_the_test_code_that_it_runs(path, users, others,
     check_equal(path, affected & set(f"{users} {others}".split()), set(users.split()))
 
 
+def test_a_real_suite_depends_on_what_its_go_packages_import(real_suites):
+    imports = {(str(file), f"{package}/any.go") for file in Path("tests/interop").rglob("*.go")
+               for package in re.findall(r'"kedge/(tests/interop/[\w/]+)"', file.read_text())}
+    check(len(imports) >= 20, "the pattern finds too few imports")
+    untied = {(suite.name, imported) for suite in real_suites for file, imported in imports
+              if suite.inputs({file: ("", 0)}) and not suite.inputs({imported: ("", 0)})}
+    check_equal("untied", untied, set())
+
+
 def test_a_real_suite_depends_on_each_benchmark_that_its_row_names(real_suites):
     named = {(suite.name, path): suite for suite in real_suites
              for path in re.findall(r"tests/bench/\S+", suite.commands.replace("make scale", "tests/bench/scale/run"))}
