@@ -1,23 +1,43 @@
-/* Keeps the gRPC proxy's lease keepalive streams open when their member is lost. */
+/* Moves the gRPC proxy's lease keepalive streams away from members that fail. */
 #include "server/proxy/keepalives.h"
 
+#include "base/log_limit.h"
 #include "kv/rpc.pb-c.h"
 #include "server/proxy/call_log.h"
 #include "server/proxy/metadata.h"
 #include "server/proxy/passage.h"
 
-/* Members that refuse every stream at once must not keep the proxy in a loop. */
-#define MAX_FAILURES 5
+#define RETRY_DELAY_MS 100 /* members may refuse every stream at once */
+/* The response timeout doubles up to more than a member's request timeout, so that a slow cluster can respond. */
+#define MIN_TIMEOUT_MS 1000
+#define MAX_TIMEOUT_MS 16000
 
 /* One client's stream. It lives in the arena of the client's call. */
 struct keepalives {
     struct passage passage;
     struct members *members;
-    struct buffer ids; /* the int64_t lease ID of each request, in the order in which members respond */
-    size_t answered;   /* the bytes at the start of `ids` whose requests have a response */
-    unsigned failures; /* streams to members that failed since the last response */
+    struct buffer ids;       /* the int64_t lease ID of each request, in the order in which members respond */
+    size_t answered;         /* the bytes at the start of `ids` whose requests have a response */
+    struct loop_timer timer; /* the response timeout, or the retry delay while there is no stream to a member */
+    uint64_t timeout_ms;
+    bool served; /* a member has responded */
 };
 
+static void set_timer(struct keepalives *k, uint64_t in_ms)
+{
+    loop_timer_set(k->members->loop, &k->timer, loop_now_ms(k->members->loop) + in_ms);
+}
+
+static void restart_timeout(struct keepalives *k)
+{
+    if (k->answered < k->ids.len) {
+        set_timer(k, k->timeout_ms);
+    } else {
+        loop_timer_stop(k->members->loop, &k->timer);
+    }
+}
+
+/* A renewal is safe to repeat, and the client gets only the response of the new member. */
 static void call_member(struct keepalives *k)
 {
     struct passage *p = &k->passage;
@@ -32,6 +52,25 @@ static void call_member(struct keepalives *k)
     if (p->half_closed) {
         client_half_close(p->upstream);
     }
+    restart_timeout(k);
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+    struct keepalives *k = container_of(timer, struct keepalives, timer);
+    struct passage *p = &k->passage;
+    if (!call_writable(p->call)) { /* the responses wait for the client, not for the member */
+        set_timer(k, k->timeout_ms);
+        return;
+    }
+    if (p->upstream != NULL && k->timeout_ms < MAX_TIMEOUT_MS) {
+        k->timeout_ms *= 2;
+    }
+    passage_abandon(p);
+    call_member(k);
+    if (client_writable(p->upstream)) {
+        call_resume(p->call);
+    }
 }
 
 static void on_request(struct passage *passage, ProtobufCMessage *message)
@@ -39,6 +78,9 @@ static void on_request(struct passage *passage, ProtobufCMessage *message)
     struct keepalives *k = container_of(passage, struct keepalives, passage);
     const Etcdserverpb__LeaseKeepAliveRequest *request = (const Etcdserverpb__LeaseKeepAliveRequest *)message;
     call_log_request(passage->call, message);
+    if (passage->upstream != NULL && k->answered == k->ids.len) {
+        set_timer(k, k->timeout_ms);
+    }
     buffer_append(&k->ids, &request->id, sizeof request->id);
 }
 
@@ -47,7 +89,6 @@ static bool on_response(struct passage *passage, struct arena *arena, struct byt
     struct keepalives *k = container_of(passage, struct keepalives, passage);
     (void)arena;
     call_log_response(passage->call, &(struct call_part){.bytes = *message}, 1);
-    k->failures = 0;
     if (k->answered == k->ids.len) {
         return true;
     }
@@ -56,34 +97,38 @@ static bool on_response(struct passage *passage, struct arena *arena, struct byt
         buffer_consume(&k->ids, k->answered);
         k->answered = 0;
     }
+    k->served = true;
+    k->timeout_ms = MIN_TIMEOUT_MS;
+    restart_timeout(k);
     return true;
+}
+
+static void release(struct passage *passage)
+{
+    struct keepalives *k = container_of(passage, struct keepalives, passage);
+    loop_timer_stop(k->members->loop, &k->timer);
+    buffer_free(&k->ids);
 }
 
 static void on_end(struct passage *passage, enum grpc_code code, const char *text)
 {
     struct keepalives *k = container_of(passage, struct keepalives, passage);
-    if (!members_is_loss(code, text) || ++k->failures == MAX_FAILURES) {
-        buffer_free(&k->ids);
+    const bool may_have_only_learners = !k->served && strcmp(text, error_text(ERR_NOT_SUPPORTED_FOR_LEARNER)) == 0;
+    if (!members_is_loss(code, text) || may_have_only_learners) {
+        release(passage);
         passage_finish(passage, code, text);
         return;
     }
-    call_member(k);
-    if (client_writable(passage->upstream)) {
-        call_resume(passage->call); /* the lost member may have held it */
-    }
-}
-
-static void on_cancel(struct passage *passage)
-{
-    buffer_free(&container_of(passage, struct keepalives, passage)->ids);
+    log_limited(LOG_WARN, 0, "a lease keepalive stream to a member failed; retrying", log_str("error", text));
+    set_timer(k, RETRY_DELAY_MS);
 }
 
 void keepalives_open(struct members *members, struct call *call)
 {
     static const struct passage_hooks hooks = {
-        .on_request = on_request, .on_response = on_response, .on_end = on_end, .on_cancel = on_cancel};
+        .on_request = on_request, .on_response = on_response, .on_end = on_end, .on_cancel = release};
     struct keepalives *k = arena_zalloc(&call->arena, sizeof *k);
+    *k = (struct keepalives){.members = members, .timer.fire = on_timer, .timeout_ms = MIN_TIMEOUT_MS};
     passage_init(&k->passage, call, &hooks);
-    k->members = members;
     call_member(k);
 }

@@ -1,5 +1,6 @@
-/* Forwards a client's LeaseKeepAlive stream, and continues it on another member if its member is lost. etcd's proxy
- * hides that loss too, and clients rely on it: Node's etcd3 stops renewing for 5 s if three of its streams fail.
+/* Forwards a client's LeaseKeepAlive stream, and continues it on another member if its member is lost or does
+ * not respond. etcd's proxy hides that too, and clients rely on it: Node's etcd3 stops renewing for 5 s if three of its
+ * streams fail.
  *
  * Thread: the event loop. */
 #ifndef SERVER_PROXY_KEEPALIVES_H

@@ -94,5 +94,8 @@ void members_follow(struct members *members, uint64_t interval_ms)
 /* "No leader" has the same gRPC code as a lost connection, so etcd's exact message is the only signal on the wire. */
 bool members_is_loss(enum grpc_code code, const char *text)
 {
+    if (strcmp(text, error_text(ERR_NOT_SUPPORTED_FOR_LEARNER)) == 0) {
+        return true; /* a call gets this only while no voter is connected */
+    }
     return (code == GRPC_UNAVAILABLE || code == GRPC_INTERNAL) && strcmp(text, error_text(ERR_NO_LEADER)) != 0;
 }

@@ -4,7 +4,7 @@
 #include "grpc/call_counts.h"
 #include "grpc/frame.h"
 
-static void cancel_upstream(struct passage *p)
+void passage_abandon(struct passage *p)
 {
     struct client_call *upstream = p->upstream;
     p->upstream = NULL;
@@ -15,7 +15,7 @@ static void cancel_upstream(struct passage *p)
 
 void passage_finish(struct passage *p, enum grpc_code code, const char *text)
 {
-    cancel_upstream(p);
+    passage_abandon(p);
     if (p->source.read != NULL) {
         call_source_ready(p->call); /* the source reports the failure */
     } else if (code != GRPC_OK || p->call->route->kind != CALL_UNARY) {
@@ -50,7 +50,7 @@ static ssize_t read_piece(struct call_source *source, uint8_t *out, size_t cap)
 static void end_source(struct call_source *source)
 {
     struct passage *p = container_of(source, struct passage, source);
-    cancel_upstream(p);
+    passage_abandon(p);
     buffer_free(&p->piece);
     p->hooks->on_cancel(p);
 }
@@ -185,8 +185,10 @@ static void on_request(struct call *call, const ProtobufCMessage *message)
     if (p->hooks->on_request != NULL) {
         p->hooks->on_request(p, (ProtobufCMessage *)(uintptr_t)message);
     }
-    client_send_message(p->upstream, message);
-    if (!client_writable(p->upstream)) {
+    if (p->upstream != NULL) {
+        client_send_message(p->upstream, message);
+    }
+    if (p->upstream == NULL || !client_writable(p->upstream)) {
         call_hold(call);
     }
 }
@@ -195,7 +197,9 @@ static void on_half_close(struct call *call)
 {
     struct passage *p = call->state;
     p->half_closed = true;
-    client_half_close(p->upstream);
+    if (p->upstream != NULL) {
+        client_half_close(p->upstream);
+    }
 }
 
 static void on_client_writable(struct call *call)
@@ -210,7 +214,7 @@ static void on_cancel(struct call *call, int reason)
 {
     struct passage *p = call->state;
     (void)reason;
-    cancel_upstream(p);
+    passage_abandon(p);
     if (p->hooks->on_cancel != NULL) {
         p->hooks->on_cancel(p);
     }

@@ -18,7 +18,8 @@ struct passage_hooks {
     /* A response above passage.whole_bytes begins. False if it ended the call. The response bypasses on_response, and
      * a unary call then gets on_cancel instead of on_end, however it ends. */
     bool (*on_long_response)(struct passage *p, size_t length);
-    /* The server's call has ended. The hook ends the client's call, usually with passage_finish, or starts it again. */
+    /* The server's call has ended. The hook ends the client's call, usually with passage_finish, or starts it again.
+     * An owner that starts a stream again must also repeat the requests that on_request saw. */
     void (*on_end)(struct passage *p, enum grpc_code code, const char *text);
     void (*on_cancel)(struct passage *p); /* the client's call was canceled; may be NULL */
 };
@@ -41,6 +42,7 @@ struct passage {
 
 void passage_init(struct passage *p, struct call *call, const struct passage_hooks *hooks); /* takes over the call */
 void passage_start(struct passage *p, struct client *client, const struct client_metadata *metadata, size_t count);
+void passage_abandon(struct passage *p); /* cancels the server's call, if it is open, without calling a hook */
 /* Ends the client's call with this status, and cancels the server's call if that is still open. */
 void passage_finish(struct passage *p, enum grpc_code code, const char *text);
 

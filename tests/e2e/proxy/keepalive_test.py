@@ -1,7 +1,9 @@
 """A lease keepalive stream through the gRPC proxy outlives the member that served it."""
 
+import contextlib
 import queue
 import signal
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
@@ -11,7 +13,7 @@ from harness.cluster import Stubs, pb
 from harness.grpc_proxy import Proxy
 from harness.member import Member
 from harness.programs import KEDGE
-from harness.tally import check_equal, wait_for
+from harness.tally import check, check_equal, wait_for
 
 pytestmark = pytest.mark.exposed
 
@@ -83,24 +85,84 @@ def test_a_client_that_requires_a_leader_hears_of_its_loss(cluster):
         renewals.requests.put(None)
 
 
-def test_a_member_that_refuses_every_stream_ends_the_clients_stream():
-    refusals = []
+def test_an_idle_stream_survives_many_losses(member):
+    grant(member, 1)
+    with Proxy(KEDGE, f"--endpoints={member.endpoint}") as proxy, Stubs(proxy) as stubs:
+        renewals = Renewals(stubs)
+        for _ in range(7):
+            wait_for("the stream", lambda: keepalive_count(member.get("/metrics"), "grpc_server_started_total"), 60)
+            member.kill()
+            member.start()
+        renewals.renew(1)
+        renewals.requests.put(None)
 
-    def refuse(_, context):
-        refusals.append(True)
-        context.abort(grpc.StatusCode.UNAVAILABLE, "not now")
 
-    with ThreadPoolExecutor(1) as threads:
-        handlers = {"LeaseKeepAlive": grpc.stream_stream_rpc_method_handler(refuse)}
+@contextlib.contextmanager
+def renewals_through_proxy(serve):
+    """The proxy's only member is a mock, whose streams this function serves."""
+    with contextlib.ExitStack() as stack:
+        handlers = {"LeaseKeepAlive": grpc.stream_stream_rpc_method_handler(serve)}
+        threads = stack.enter_context(ThreadPoolExecutor(8))
         server = grpc.server(threads, [grpc.method_handlers_generic_handler("etcdserverpb.Lease", handlers)])
         port = server.add_insecure_port("127.0.0.1:0")
         server.start()
-        try:
-            with Proxy(KEDGE, f"--endpoints=127.0.0.1:{port}") as proxy, Stubs(proxy) as stubs:
-                renewals = Renewals(stubs)
-                with pytest.raises(grpc.RpcError, match="not now"):
-                    renewals.renew(1)
-                renewals.requests.put(None)
-        finally:
-            server.stop(None).wait()
-    check_equal("attempts", len(refusals), 5)
+        stack.callback(server.stop, None)
+        proxy = stack.enter_context(Proxy(KEDGE, f"--endpoints=127.0.0.1:{port}"))
+        renewals = Renewals(stack.enter_context(Stubs(proxy)))
+        stack.callback(renewals.requests.put, None)
+        yield renewals
+
+
+def response_to(request):
+    return pb.LeaseKeepAliveResponse(ID=pb.LeaseKeepAliveRequest.FromString(request).ID, TTL=600).SerializeToString()
+
+
+def test_a_renewal_leaves_a_member_that_does_not_respond():
+    ignored = []
+
+    def serve(requests, _):
+        """The first stream gets no response."""
+        is_first = not ignored
+        for request in requests:
+            if is_first:
+                ignored.append(request)
+            else:
+                yield response_to(request)
+
+    with renewals_through_proxy(serve) as renewals:
+        renewals.renew(1, 2)
+    check(ignored, "no renewal was ignored")
+
+
+def test_a_slow_member_gets_the_time_to_respond():
+    def serve(requests, _):
+        for request in requests:
+            time.sleep(1.5)
+            yield response_to(request)
+
+    with renewals_through_proxy(serve) as renewals:
+        renewals.renew(1)
+
+
+def refuse_as_a_learner(_, context):
+    context.abort(grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: rpc not supported for learner")
+
+
+def test_a_new_stream_hears_that_there_are_only_learners():
+    with renewals_through_proxy(refuse_as_a_learner) as renewals, pytest.raises(grpc.RpcError, match="learner"):
+        renewals.renew(1)
+
+
+def test_a_served_stream_waits_for_a_voter_without_spinning():
+    attempts = []
+
+    def serve(requests, context):
+        attempts.append(time.monotonic())
+        if 2 <= len(attempts) <= 7:
+            refuse_as_a_learner(requests, context)
+        yield response_to(next(requests))
+        context.abort(grpc.StatusCode.UNAVAILABLE, "etcdserver: server stopped")
+
+    with renewals_through_proxy(serve) as renewals:
+        renewals.renew(1, 2)
+    check(attempts[7] - attempts[0] >= 0.5, attempts)
