@@ -492,7 +492,7 @@ void http2_drain(struct http2 *h)
 
 void http2_ask_to_reconnect(struct http2 *h)
 {
-    if (now_ms(h) >= h->opened_ms + RECONNECT_AGE_MS) {
+    if (!h->draining && now_ms(h) >= h->opened_ms + RECONNECT_AGE_MS) {
         http2_drain(h);
     }
 }

@@ -33,6 +33,8 @@ static const struct call_handler watch_handler = {.on_cancel = on_cancel, .on_ha
 
 static void watch(void *service, struct call *call)
 {
+    struct http2_fixture *f = service;
+    f->watch = call;
     call->handler = &watch_handler;
     call->state = service;
 }

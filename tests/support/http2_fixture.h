@@ -12,7 +12,8 @@ struct http2_fixture {
     struct server *server;
     struct raw_http2 raw;
     int port;
-    unsigned cancels; /* of Put and Watch: both stay open until the client ends them */
+    unsigned cancels;   /* of Put and Watch: both stay open until the client ends them */
+    struct call *watch; /* the latest Watch call */
 };
 
 /* KV/Range answers at once, KV/Put and Watch/Watch never. KV/RangeStream sends `limit` bytes, if any, and stays open if

@@ -239,6 +239,38 @@ static void test_stop_is_told_with_two_goaways_and_ends_streams_of_messages(void
     assert_int_equal(f->cancels, 2);
 }
 
+static void test_stop_ends_a_stream_after_its_queued_messages(void **state)
+{
+    struct http2_fixture *f = *state;
+    close_windows(f);
+    raw_http2_headers(&f->raw, 1, 0, POST_TO("/etcdserverpb.Watch/Watch") GRPC);
+    http2_fixture_expect(f, "");
+    call_send(f->watch, &(struct call_part){.bytes = bytes_str("\x10\1")}, 1);
+    server_stop(f->server, 60000, stopped, NULL);
+    for (int i = 0; i < 500 && f->cancels == 0; i++) {
+        assert_null(strstr(raw_http2_receive(&f->raw, QUIET_MS), "END_STREAM"));
+    }
+    assert_int_equal(f->cancels, 1);
+    raw_http2_frame(&f->raw, NGHTTP2_WINDOW_UPDATE, 0, 1, "\0\0\1\0", 4);
+    assert_non_null(strstr(raw_http2_receive(&f->raw, 1000), "DATA 1 7 bytes\nHEADERS 1 END_STREAM grpc-status=14"));
+}
+
+/* A member asks a client to reconnect with each call that it refuses. */
+static void test_repeated_requests_to_reconnect_do_not_delay_the_final_goaway(void **state)
+{
+    struct http2_fixture *f = *state;
+    f->raw.deaf = true;
+    raw_http2_greet(&f->raw);
+    raw_http2_headers(&f->raw, 1, 0, POST_TO("/etcdserverpb.Watch/Watch") GRPC);
+    http2_fixture_expect(f, "");
+    bool is_final = false;
+    for (int i = 0; i < 200 && !is_final; i++) {
+        call_ask_to_reconnect(f->watch);
+        is_final = strstr(raw_http2_receive(&f->raw, 50), "GOAWAY 1 ") != NULL;
+    }
+    assert_true(is_final);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, http2_fixture_open_plain, http2_fixture_close)
@@ -264,6 +296,8 @@ int main(void)
         TEST(test_client_that_takes_no_answers_gets_no_more_streams),
         TEST(test_unfinished_requests_beyond_the_bound_are_refused),
         TEST(test_stop_is_told_with_two_goaways_and_ends_streams_of_messages),
+        TEST(test_stop_ends_a_stream_after_its_queued_messages),
+        TEST(test_repeated_requests_to_reconnect_do_not_delay_the_final_goaway),
     };
     int failed = cmocka_run_group_tests(dialogues, NULL, NULL);
     return getenv("KEDGE_RAW_PORT") != NULL ? failed : failed + cmocka_run_group_tests(floods, NULL, NULL);
