@@ -69,9 +69,9 @@ def open_stream(stubs, ids, token):
     return stubs.lease.LeaseKeepAlive(requests, timeout=60, metadata=[("token", token)] if token else None)
 
 
-def check_grpc(cluster, member, token, proxy=None):
+def check_grpc(cluster, member, token):
     ids = queue.SimpleQueue()
-    with Stubs(proxy or member) as stubs:
+    with Stubs(member) as stubs:
         responses = open_stream(stubs, iter(ids.get, None), token)
         ids.put(SMALL)
         next(responses)
@@ -85,9 +85,14 @@ def test_grpc(cluster, leader):
     check_grpc(cluster, leader, None)
 
 
-def test_proxy(cluster, member, token):
-    with Proxy(programs.KEDGE, f"--endpoints={member.endpoint}") as proxy:
-        check_grpc(cluster, member, token, proxy)
+def test_grpc_on_a_follower(cluster, member, token):
+    check_grpc(cluster, member, token)
+
+
+def test_proxy(member, token):
+    """The proxy replaces a silent stream, so a paused cluster cannot show its concurrency. proxy/keepalive_test.py does."""
+    with Proxy(programs.KEDGE, f"--endpoints={member.endpoint}") as proxy, Stubs(proxy) as stubs:
+        tally.check_equal("responses", [(r.ID, r.TTL) for r in open_stream(stubs, IDS, token)], RESPONSES)
 
 
 def from_json(response):

@@ -1,6 +1,7 @@
 """A lease keepalive stream through the gRPC proxy outlives the member that served it."""
 
 import contextlib
+import itertools
 import queue
 import signal
 import time
@@ -9,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 import pytest
 
+from harness.clients.metrics_page import Page
 from harness.cluster import Stubs, pb
 from harness.grpc_proxy import Proxy
 from harness.member import Member
@@ -41,8 +43,12 @@ def grant(server, *leases, ttl=600):
             stubs.lease.LeaseGrant(pb.LeaseGrantRequest(ID=lease, TTL=ttl), timeout=60)
 
 
-def keepalive_count(page, name):
-    return sum(int(line.split()[-1]) for line in page.splitlines() if line.startswith(name) and '"LeaseKeepAlive"' in line)
+def streams_started(member):
+    return Page(member).value("grpc_server_started_total", grpc_method="LeaseKeepAlive")
+
+
+def renewals_received(proxy):
+    return Page(proxy, "/proxy/metrics").value("grpc_server_msg_received_total", grpc_method="LeaseKeepAlive")
 
 
 @pytest.mark.parametrize("end", [Member.stop, Member.kill], ids=["stop", "kill"])
@@ -63,11 +69,11 @@ def test_renewals_that_a_lost_member_took_get_one_response_each(cluster):
     with Proxy(KEDGE, "--endpoints=" + ",".join(one.endpoint for one in followers)) as proxy, Stubs(proxy) as stubs:
         renewals = Renewals(stubs)
         renewals.renew(1, 2, 3)
-        serving = max(followers, key=lambda one: keepalive_count(one.get("/metrics"), "grpc_server_started_total"))
+        serving = max(followers, key=streams_started)
         serving.process.send_signal(signal.SIGSTOP)
         renewals.send(3, 1, 3, 2)
         renewals.requests.put(None)
-        wait_for("the proxy has them", lambda: keepalive_count(proxy.get("/proxy/metrics"), "grpc_server_msg_received_total") == 7)
+        wait_for("the proxy has them", lambda: renewals_received(proxy) == 7)
         serving.kill()
         renewals.expect(3, 1, 3, 2)
         check_equal("further responses", list(renewals.responses), [])
@@ -90,7 +96,7 @@ def test_an_idle_stream_survives_many_losses(member):
     with Proxy(KEDGE, f"--endpoints={member.endpoint}") as proxy, Stubs(proxy) as stubs:
         renewals = Renewals(stubs)
         for _ in range(7):
-            wait_for("the stream", lambda: keepalive_count(member.get("/metrics"), "grpc_server_started_total"), 60)
+            wait_for("the stream", lambda: streams_started(member), 60)
             member.kill()
             member.start()
         renewals.renew(1)
@@ -132,6 +138,16 @@ def test_a_renewal_leaves_a_member_that_does_not_respond():
     with renewals_through_proxy(serve) as renewals:
         renewals.renew(1, 2)
     check(ignored, "no renewal was ignored")
+
+
+def test_renewals_do_not_wait_for_earlier_responses():
+    leases = range(1, 1025)
+
+    def serve(requests, _):
+        yield from [response_to(request) for request in itertools.islice(requests, len(leases))]
+
+    with renewals_through_proxy(serve) as renewals:
+        renewals.renew(*leases)
 
 
 def test_a_slow_member_gets_the_time_to_respond():

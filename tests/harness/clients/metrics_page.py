@@ -10,8 +10,8 @@ LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
 class Page:
     """types: of each family; rows: (name, labels as a dict, value)."""
 
-    def __init__(self, member):
-        lines = member.get("/metrics").splitlines()
+    def __init__(self, member, path="/metrics"):
+        lines = member.get(path).splitlines()
         self.types = dict(line.split()[2:4] for line in lines if line.startswith("# TYPE"))
         self.samples = [SAMPLE.fullmatch(line).groups("") for line in lines if not line.startswith("#")]
 
