@@ -7,7 +7,6 @@
 #include "server/proxy/metadata.h"
 #include "server/proxy/passage.h"
 
-#define RETRY_DELAY_MS 100 /* members may refuse every stream at once */
 /* The response timeout doubles up to more than a member's request timeout, so that a slow cluster can respond. */
 #define MIN_TIMEOUT_MS 1000
 #define MAX_TIMEOUT_MS 16000
@@ -17,7 +16,7 @@ struct keepalives {
     struct passage passage;
     struct members *members;
     struct buffer ids;       /* the int64_t lease ID of each request, in the order in which members respond */
-    size_t answered;         /* the bytes at the start of `ids` whose requests have a response */
+    size_t responded_bytes;  /* the bytes at the start of `ids` whose requests have a response */
     struct loop_timer timer; /* the response timeout, or the retry delay while there is no stream to a member */
     uint64_t timeout_ms;
     bool served; /* a member has responded */
@@ -30,7 +29,7 @@ static void set_timer(struct keepalives *k, uint64_t in_ms)
 
 static void restart_timeout(struct keepalives *k)
 {
-    if (k->answered < k->ids.len) {
+    if (k->responded_bytes < k->ids.len) {
         set_timer(k, k->timeout_ms);
     } else {
         loop_timer_stop(k->members->loop, &k->timer);
@@ -44,7 +43,7 @@ static void call_member(struct keepalives *k)
     struct client_metadata metadata[METADATA_MAX];
     const size_t count = metadata_of(p->call, metadata);
     passage_start(p, k->members->client, metadata, count);
-    for (size_t at = k->answered; at < k->ids.len; at += sizeof(int64_t)) {
+    for (size_t at = k->responded_bytes; at < k->ids.len; at += sizeof(int64_t)) {
         Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
         memcpy(&request.id, k->ids.data + at, sizeof request.id);
         client_send_message(p->upstream, &request.base);
@@ -78,7 +77,7 @@ static void on_request(struct passage *passage, ProtobufCMessage *message)
     struct keepalives *k = container_of(passage, struct keepalives, passage);
     const Etcdserverpb__LeaseKeepAliveRequest *request = (const Etcdserverpb__LeaseKeepAliveRequest *)message;
     call_log_request(passage->call, message);
-    if (passage->upstream != NULL && k->answered == k->ids.len) {
+    if (passage->upstream != NULL && k->responded_bytes == k->ids.len) {
         set_timer(k, k->timeout_ms);
     }
     buffer_append(&k->ids, &request->id, sizeof request->id);
@@ -89,13 +88,13 @@ static bool on_response(struct passage *passage, struct arena *arena, struct byt
     struct keepalives *k = container_of(passage, struct keepalives, passage);
     (void)arena;
     call_log_response(passage->call, &(struct call_part){.bytes = *message}, 1);
-    if (k->answered == k->ids.len) {
+    if (k->responded_bytes == k->ids.len) {
         return true;
     }
-    k->answered += sizeof(int64_t);
-    if (k->answered >= k->ids.len / 2) { /* dropping each ID by itself would take quadratic time */
-        buffer_consume(&k->ids, k->answered);
-        k->answered = 0;
+    k->responded_bytes += sizeof(int64_t);
+    if (k->responded_bytes >= k->ids.len / 2) { /* removing one ID at a time would take quadratic time */
+        buffer_consume(&k->ids, k->responded_bytes);
+        k->responded_bytes = 0;
     }
     k->served = true;
     k->timeout_ms = MIN_TIMEOUT_MS;
@@ -120,7 +119,7 @@ static void on_end(struct passage *passage, enum grpc_code code, const char *tex
         return;
     }
     log_limited(LOG_WARN, 0, "a lease keepalive stream to a member failed; retrying", log_str("error", text));
-    set_timer(k, RETRY_DELAY_MS);
+    set_timer(k, MEMBERS_RETRY_DELAY_MS);
 }
 
 void keepalives_open(struct members *members, struct call *call)

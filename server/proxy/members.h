@@ -6,6 +6,9 @@
 
 #include "grpc/client/client.h"
 
+/* The delay before a stream that has lost its member is opened again. Members may refuse every stream at once. */
+#define MEMBERS_RETRY_DELAY_MS 100
+
 struct members {
     struct client *client; /* for new calls; replaced when the membership changes */
     struct loop *loop;

@@ -7,8 +7,6 @@
 #include "server/proxy/watches_impl.h"
 #include <stdlib.h>
 
-#define AGAIN_MS 100 /* delay before re-creating a watch whose member was lost */
-
 /* --- grouping identical watches ----------------------------------------------------------------------------------- */
 
 static struct bytes key_of(const struct call *call, const Etcdserverpb__WatchCreateRequest *create, struct arena *arena)
@@ -390,7 +388,7 @@ static void on_end(struct client_call *far, enum grpc_code code, const char *tex
         struct watcher *w = first_of(t);
         if (lost && w->begun) {
             struct loop *loop = t->all->members->loop;
-            loop_timer_set(loop, &by_itself(w)->timer, loop_now_ms(loop) + AGAIN_MS);
+            loop_timer_set(loop, &by_itself(w)->timer, loop_now_ms(loop) + MEMBERS_RETRY_DELAY_MS);
         } else {
             viewer_fail(w->viewer, code, text);
         }
