@@ -19,7 +19,8 @@ struct keepalives {
     size_t responded_bytes;  /* the bytes at the start of `ids` whose requests have a response */
     struct loop_timer timer; /* the response timeout, or the retry delay while there is no stream to a member */
     uint64_t timeout_ms;
-    bool served; /* a member has responded */
+    uint64_t leaderless_since_ms; /* for members_may_be_electing */
+    bool served;                  /* a member has responded */
 };
 
 static void set_timer(struct keepalives *k, uint64_t in_ms)
@@ -97,6 +98,7 @@ static bool on_response(struct passage *passage, struct arena *arena, struct byt
         k->responded_bytes = 0;
     }
     k->served = true;
+    k->leaderless_since_ms = 0;
     k->timeout_ms = MIN_TIMEOUT_MS;
     restart_timeout(k);
     return true;
@@ -109,11 +111,21 @@ static void release(struct passage *passage)
     buffer_free(&k->ids);
 }
 
+static bool may_retry(struct keepalives *k, enum grpc_code code, const char *text)
+{
+    if (!k->served) { /* the endpoints may all be learners */
+        return members_is_loss(code, text) && strcmp(text, error_text(ERR_NOT_SUPPORTED_FOR_LEARNER)) != 0;
+    }
+    if (members_is_loss(code, text)) {
+        return true;
+    }
+    return !k->passage.responded && members_may_be_electing(k->members, text, &k->leaderless_since_ms);
+}
+
 static void on_end(struct passage *passage, enum grpc_code code, const char *text)
 {
     struct keepalives *k = container_of(passage, struct keepalives, passage);
-    const bool may_have_only_learners = !k->served && strcmp(text, error_text(ERR_NOT_SUPPORTED_FOR_LEARNER)) == 0;
-    if (!members_is_loss(code, text) || may_have_only_learners) {
+    if (!may_retry(k, code, text)) {
         release(passage);
         passage_finish(passage, code, text);
         return;

@@ -5,6 +5,7 @@
 #include "kv/rpc.pb-c.h"
 
 #define ANSWER_MS 5000
+#define NO_LEADER_MS 2000 /* as long as a member with the default timeouts keeps a stream that requires a leader */
 
 void members_open(struct members *members, struct loop *loop, const struct client_options *options)
 {
@@ -98,4 +99,16 @@ bool members_is_loss(enum grpc_code code, const char *text)
         return true; /* a call gets this only while no voter is connected */
     }
     return (code == GRPC_UNAVAILABLE || code == GRPC_INTERNAL) && strcmp(text, error_text(ERR_NO_LEADER)) != 0;
+}
+
+bool members_may_be_electing(const struct members *members, const char *text, uint64_t *since_ms)
+{
+    if (strcmp(text, error_text(ERR_NO_LEADER)) != 0) {
+        return false;
+    }
+    const uint64_t now_ms = loop_now_ms(members->loop);
+    if (*since_ms == 0) {
+        *since_ms = now_ms;
+    }
+    return now_ms - *since_ms < NO_LEADER_MS;
 }

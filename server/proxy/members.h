@@ -23,5 +23,8 @@ void members_open(struct members *members, struct loop *loop, const struct clien
 void members_follow(struct members *members, uint64_t interval_ms);
 /* True if a stream that ended with this status has lost its member, and can continue on another one. */
 bool members_is_loss(enum grpc_code code, const char *text);
+/* True if a member has refused a reopened stream during what may be an election, so that it is worth another try.
+ * *since_ms is the time of the first such refusal. Set it to 0 whenever a member serves the stream. */
+bool members_may_be_electing(const struct members *members, const char *text, uint64_t *since_ms);
 
 #endif

@@ -220,6 +220,7 @@ static void begun(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
     t->begun = !answer->canceled;
     if (t->begun) {
         t->next = w->next;
+        w->leaderless_since_ms = 0;
         if (w->asked) {
             upstream_ask_progress(t);
         }
@@ -378,15 +379,25 @@ static void on_message(struct client_call *far, struct bytes message)
     }
 }
 
+static bool may_retry(const struct upstream *t, struct watcher *w, enum grpc_code code, const char *text)
+{
+    if (!w->begun) {
+        return false;
+    }
+    if (members_is_loss(code, text)) {
+        return true;
+    }
+    return !t->begun && members_may_be_electing(t->all->members, text, &w->leaderless_since_ms);
+}
+
 /* If the member was lost, its watchers move to another member. Any other error goes to their clients. */
 static void on_end(struct client_call *far, enum grpc_code code, const char *text)
 {
     struct upstream *t = client_call_state(far);
-    bool lost = members_is_loss(code, text);
     t->far = NULL;
     while (!t->closing) {
         struct watcher *w = first_of(t);
-        if (lost && w->begun) {
+        if (may_retry(t, w, code, text)) {
             struct loop *loop = t->all->members->loop;
             loop_timer_set(loop, &by_itself(w)->timer, loop_now_ms(loop) + MEMBERS_RETRY_DELAY_MS);
         } else {

@@ -56,7 +56,8 @@ struct watcher {
     struct viewer *viewer;
     struct upstream *upstream; /* NULL: the member has cancelled the watch */
     int64_t id;
-    int64_t next; /* next revision; until created, as the client requested (0 = now) */
+    int64_t next;                 /* next revision; until created, as the client requested (0 = now) */
+    uint64_t leaderless_since_ms; /* for members_may_be_electing */
     bool begun, progress, prev_kv;
     bool asked;      /* a progress request is pending */
     bool progressed; /* the member has responded to one, so `next` is not in the future */
